@@ -9,17 +9,18 @@ list(APPEND CMAKE_MODULE_PATH "${CMAKE_SOURCE_DIR}/tools/cmake")
 
 option(KATYDID_SANITIZE "address and undefined behaviour sanitizers" OFF)
 option(KATYDID_TESTING "test hooks: clock offset, hostile network process, crash points" OFF)
-option(KATYDID_STATIC "the libraries, but for the C library, become part of the program" OFF)
+option(KATYDID_STATIC "link all libraries statically, except the C library" OFF)
 option(KATYDID_TESTS "build the tests" ON)
-option(KATYDID_WERROR "warnings are errors" OFF)
+option(KATYDID_WERROR "treat warnings as errors" OFF)
 option(KATYDID_COVERAGE "line coverage for gcovr" OFF)
 option(KATYDID_FUZZ "libFuzzer drivers (clang only)" OFF)
 
-include(house)    # warnings, hardening, sanitizers: the interface target `house`
-include(packages) # the libraries from Debian, as PkgConfig:: targets
-include(protobuf) # protobuf_c_library(): generated code, free of house warnings
+include(house) # the interface target `house`: warning, hardening and sanitizer flags
+include(packages) # system libraries, as PkgConfig:: targets
+include(protobuf) # protobuf_c_library(): compiles generated code without our warning flags
 
-# The layers, lowest first. A layer sees only what it links; tests/check/ proves it with nm.
+# One static library per layer, lowest first. A layer may use only the libraries it links; tests/check/ verifies this
+# with nm.
 file(GLOB_RECURSE proto_sources CONFIGURE_DEPENDS proto/*.c)
 file(GLOB_RECURSE proto_messages CONFIGURE_DEPENDS proto/*.proto)
 add_library(proto STATIC ${proto_sources})
@@ -43,7 +44,8 @@ include(page) # the web page, as the library `page`
 file(GLOB_RECURSE io_sources CONFIGURE_DEPENDS node/os/*.c node/runner/*.c node/io/*.c)
 add_library(io STATIC ${io_sources})
 target_compile_definitions(io PRIVATE _GNU_SOURCE KATYDID_VERSION="${PROJECT_VERSION}")
-# A clock that shows an earlier time than this is wrong (node/core/self/clock.h). Reproducible builds say when.
+# The agent distrusts a clock that is earlier than the build time (node/core/self/clock.h). Reproducible builds set that
+# time with SOURCE_DATE_EPOCH.
 if(DEFINED ENV{SOURCE_DATE_EPOCH})
     set(built_s "$ENV{SOURCE_DATE_EPOCH}")
 else()
@@ -61,7 +63,7 @@ target_link_libraries(cli PUBLIC core io PRIVATE PkgConfig::yaml PkgConfig::jans
 add_executable(katydid node/main.c)
 target_compile_definitions(katydid PRIVATE _GNU_SOURCE)
 target_link_libraries(katydid PRIVATE cli io)
-# What an idle agent runs lies together, where the linker can do that (node/io/memory.h).
+# If the linker supports it, group the functions that an idle agent runs, to reduce resident memory (node/io/memory.h).
 set(packaging "${CMAKE_SOURCE_DIR}/tools/packaging")
 set(ordering "LINKER:--symbol-ordering-file=${packaging}/idle.txt,--no-warn-symbol-ordering")
 check_linker_flag(C "${ordering}" orders_functions)

@@ -21,7 +21,7 @@ static int compare_entries(const void *element, const void *key)
     return memcmp(&entry->id.hash, place->id, sizeof *place->id);
 }
 
-// The index of the first entry not below (number, id), and whether it is that one.
+// Binary search for (number, id). Returns true if found; *ret_at is the entry's index or its insertion point.
 static bool find_entry(const struct authority_log *log, uint64_t number, const struct hash *id,
                        size_t *ret_at)
 {
@@ -39,7 +39,7 @@ static bool find_revocation(const struct authority_log *log, const struct node_i
     return sorted_find(SORTED(log->revocations, log->revocation_count, sorted_by_node), id, ret_at);
 }
 
-// --- what the entries add up to ----------------------------------------------
+// --- derived state -----------------------------------------------------------
 
 static void operators_clear(struct authority_log *log)
 {
@@ -74,7 +74,7 @@ static bool entry_revokes(const struct authority_log_entry *entry)
     return entry->entry.change == AUTHORITY_REVOKE && !entry->entry.revoke.more;
 }
 
-// The part before this one of the same revocation; NULL: this is the first.
+// Returns the previous part of a multi-entry revocation, or NULL if `entry` is the first part.
 static const struct authority_log_entry *revocation_part_before(const struct authority_log_entry *entry)
 {
     const struct authority_log_entry *before = entry->previous;
@@ -94,7 +94,7 @@ static bool has_prefix(const struct authority_log_revocation *revocation, const 
                                              sizeof *revocation->kept, compare_prefixes);
 }
 
-// What the parts that end with `last` name, ascending.
+// Collects and sorts the still-valid records listed by all parts of the revocation that ends at `last`.
 static void kept_collect(const struct authority_log_entry *last, struct authority_log_revocation *ret)
 {
     size_t count = 0, capacity = 0;
@@ -138,7 +138,7 @@ static void revocation_apply(struct authority_log *log, const struct authority_l
     revocation->number = MIN_OF(revocation->number, named.number);
 }
 
-// Which of two entries that follow the same one is in force.
+// Returns true if `a` wins the fork against its sibling `b`.
 static bool entry_beats(const struct authority_log_entry *a, const struct authority_log_entry *b)
 {
     bool a_revokes = entry_revokes(a), b_revokes = entry_revokes(b);
@@ -154,8 +154,8 @@ static void chain_add(struct authority_log *log, struct authority_log_entry *ent
         operator_apply(log, entry);
 }
 
-// Walks from genesis and takes the better entry wherever branches part. Entries stand by number, so
-// one pass over the array meets the followers of the chain's end in time.
+// Recomputes the active chain from genesis, choosing the winning entry at each fork. Entries are sorted by
+// number, so one pass is enough.
 static void chain_rebuild(struct authority_log *log)
 {
     log->chain_count = 0;
@@ -205,7 +205,7 @@ static bool branch_revokes(const struct authority_log_entry *end, const struct p
     return false;
 }
 
-// Where a verified entry hangs: 0 and *ret_previous, or why it cannot.
+// Finds the parent of a verified entry. Returns 0 and sets *ret_previous, or an AUTHORITY_LOG_* error.
 static int entry_place(const struct authority_log *log, const struct authority_entry *entry,
                        const struct public_key *signer, const struct authority_log_entry **ret_previous,
                        uint64_t *ret_needed)
@@ -227,7 +227,7 @@ static int entry_place(const struct authority_log *log, const struct authority_e
     return 0;
 }
 
-// Decodes a verified entry and finds what it follows.
+// Decodes a verified entry and links it to its parent.
 static int entry_read(const struct authority_log *log, struct authority_log_entry *entry,
                       const struct public_key *signer, uint64_t *ret_needed)
 {
@@ -258,8 +258,9 @@ static void entry_free(struct authority_log_entry *entry)
     free(entry);
 }
 
-// Takes a verified, placed entry into the sums. The usual one follows the head and only adds to them.
-static int entry_settle(struct authority_log *log, struct authority_log_entry *entry)
+// Updates the chain, operators and revocations for a new entry. The chain is rebuilt only if the entry does
+// not extend the head.
+static int entry_apply(struct authority_log *log, struct authority_log_entry *entry)
 {
     bool is_fork = has_sibling(log, entry);
     bool is_next = !is_fork && entry->number == log->chain_count + 1 &&
@@ -275,7 +276,7 @@ static int entry_settle(struct authority_log *log, struct authority_log_entry *e
     return is_fork ? AUTHORITY_LOG_FORK : 0;
 }
 
-// Finds an entry by its record id, whatever its number: cheaper than decoding what is not verified.
+// Finds an entry by record id alone, which avoids decoding an unverified entry to get its number.
 static const struct authority_log_entry *entry_find_id(const struct authority_log *log,
                                                        const struct record_id *id)
 {
@@ -317,12 +318,13 @@ int authority_log_add(struct authority_log *log, struct bytes input, uint64_t *r
     size_t index;
     (void)find_entry(log, entry->number, &id.hash, &index);
     *SORTED_INSERT(log->entries, log->entry_count, log->entry_capacity, index) = entry;
-    return entry_settle(log, entry);
+    return entry_apply(log, entry);
 }
 
-// --- beginning and end -------------------------------------------------------
+// --- init and deinit ---------------------------------------------------------
 
-// The signer of genesis is its first root key, which only its body names: read first, then verified.
+// Verifies the genesis record. Its body is decoded before the signature check, because the signing key (the
+// first root key) is in the body.
 static int genesis_check(struct authority_log *log, const struct fleet_id *pinned)
 {
     static const struct fleet_id none;
@@ -371,7 +373,7 @@ void authority_log_deinit(struct authority_log *log)
     *log = (struct authority_log){0};
 }
 
-// --- asking ------------------------------------------------------------------
+// --- queries -----------------------------------------------------------------
 
 struct authority_log_head authority_log_get_head(const struct authority_log *log)
 {
@@ -446,13 +448,14 @@ const char *authority_log_outcome_text(int outcome)
 {
     static const char *const TEXTS[] = {
         [0] = "added",
-        [AUTHORITY_LOG_KNOWN] = "known already",
-        [AUTHORITY_LOG_FORK] = "added, but the log has forked: the root key signed two entries in one place",
-        [AUTHORITY_LOG_GAP] = "entries before it are missing",
+        [AUTHORITY_LOG_KNOWN] = "already known",
+        [AUTHORITY_LOG_FORK] =
+            "added, but the log has forked: the root key signed two entries with the same parent",
+        [AUTHORITY_LOG_GAP] = "earlier entries are missing",
         [AUTHORITY_LOG_NOT_ROOT] = "not signed by a valid root key",
-        [AUTHORITY_LOG_FORGED] = "the signature does not hold",
+        [AUTHORITY_LOG_FORGED] = "invalid signature",
         [AUTHORITY_LOG_FULL] = "the authority log is full",
-        [AUTHORITY_LOG_WRONG_FLEET] = "of another fleet",
+        [AUTHORITY_LOG_WRONG_FLEET] = "belongs to another fleet",
     };
     return TEXT_AT(TEXTS, outcome, "not a well-formed authority entry");
 }

@@ -1,21 +1,19 @@
-// authority_log.h - who may sign what: the numbered, hash-linked log that the fleet's root signs.
+// authority_log.h - the authority log: a numbered hash chain, signed by the root key, that says which keys
+// may sign what.
 //
-// It begins with genesis (number 0), whose record id is the fleet id. Entry n names the record id of
-// entry n - 1, so a log cannot be cut or reordered without a gap that shows. Entries make operators,
-// change their scope, revoke keys, name voters and settings. The network process and the runner each
-// keep one and check every entry themselves.
+// Entry 0 is the genesis record, whose id is the fleet id. Entry n holds the record id of entry n - 1, so
+// removed or reordered entries are detected. Entries add operators, change their scope, revoke keys, and set
+// voters and settings. The network process and the runner each verify their own copy.
 //
-// Fork: two entries that follow the same one prove that the root key was used twice without knowing of
-// each other. Everything is kept; the chain in force goes, where branches part, to the entry that
-// revokes, else to the lower record id (judged at the parting, so a branch that grows never takes the
-// chain over). Revocations of every branch stay in force, and has_fork stays set: a person must look.
-// Equal sets of entries give equal logs, whatever order they came in.
+// A fork (two entries with the same parent) proves that the root key was used in two places independently.
+// All branches are stored. At the fork point the active chain follows the entry that revokes a key, or else
+// the lower record id, so a branch cannot win by growing. Revocations on every branch apply, and has_fork
+// stays set until an operator investigates. The result does not depend on the order of arrival.
 //
-// A revoked key is void: nothing it signed counts, whatever its stamp, but the records that the revocation
-// names. They are what was known when it was made, so nothing that was dated back later slips in. Revocation
-// never shrinks: of several for one key only what all of them name stays, and no later entry makes that key
-// an operator again. A root key revoked on a branch signs nothing further on that branch. The log owns copies
-// of the envelopes; pointers it gives stay valid until the next add or deinit.
+// Everything signed by a revoked key is invalid, whatever its stamp, except the records listed in the
+// revocation. This rules out backdating. If a key is revoked several times, only records on every list stay
+// valid, and the key can never become an operator again. A root key revoked on a branch cannot extend that
+// branch. The log copies the envelopes; returned pointers are valid until the next add or deinit.
 #ifndef CRDT_AUTHORITY_LOG_H
 #define CRDT_AUTHORITY_LOG_H
 
@@ -25,100 +23,102 @@
 struct authority_log_entry {
     uint64_t number;
     struct record_id id;
-    struct buffer envelope; // owned by the log, as it came
+    struct buffer envelope; // owned; the signed bytes as received
     struct authority_entry entry;
-    struct arena arena;                         // what `entry` points into
-    const struct authority_log_entry *previous; // NULL: genesis
+    struct arena arena;                         // backs the pointers in `entry`
+    const struct authority_log_entry *previous; // parent entry, or NULL if the parent is genesis
 };
 
-// What one entry of the chain gave an operator.
+// The permissions that one log entry grants to an operator.
 struct authority_log_grant {
     uint64_t number;
     struct scope scope;
-    int64_t not_after_ms; // records stamped later do not count; 0: never ends
-    int64_t granted_ms;   // by the clock that this was counted from; 0: not said
+    int64_t not_after_ms; // expiry: records stamped later are invalid; 0 if there is no expiry
+    int64_t granted_ms;   // signer's wall time when the grant was made, or 0 if not recorded
 };
 
 struct authority_log_revocation {
-    struct node_id id; // first
+    struct node_id id; // must be the first member
     struct public_key key;
-    uint64_t stamp;             // the earliest of all revocations of this key
-    uint64_t number;            // the lowest number that revokes it
-    struct record_prefix *kept; // owned; ascending, distinct
+    uint64_t stamp;             // stamp of the earliest revocation of this key
+    uint64_t number;            // number of the first entry that revokes this key
+    struct record_prefix *kept; // owned; sorted id prefixes of the records that stay valid
     size_t kept_count;
 };
 
 struct authority_log_operator {
-    struct node_id id; // first
+    struct node_id id; // must be the first member
     struct public_key key;
-    const char *name;                   // as last given
-    struct authority_log_grant *grants; // owned by the log; ascending by number, the last is the present one
+    const char *name;                   // name from the latest grant
+    struct authority_log_grant *grants; // owned; sorted by entry number, so the last grant is the current one
     size_t grant_count;
     bool is_revoked;
 };
 
 struct authority_log_head {
-    uint64_t number;     // 0: genesis alone
-    struct record_id id; // of the last entry in force
+    uint64_t number;     // number of the last entry, or 0 if the log has only genesis
+    struct record_id id; // id of the last entry of the active chain
 };
 
 struct authority_log {
     struct fleet_id fleet;
     struct genesis genesis;
     struct buffer genesis_envelope;       // owned
-    struct arena arena;                   // what `genesis` points into
-    struct authority_log_entry **entries; // owned; by number, then record id; lost branches too
+    struct arena arena;                   // backs the pointers in `genesis`
+    struct authority_log_entry **entries; // owned; entries of all branches, sorted by number, then record id
     size_t entry_count, entry_capacity;
-    struct authority_log_entry **chain; // the entries in force: chain[n - 1] has number n
+    struct authority_log_entry **chain; // the active chain: chain[n - 1] is entry number n
     size_t chain_count, chain_capacity;
-    struct authority_log_operator *operators; // by id
+    struct authority_log_operator *operators; // sorted by id
     size_t operator_count, operator_capacity;
-    struct authority_log_revocation *revocations; // by id; nodes' keys as well
+    struct authority_log_revocation *revocations; // revoked root, operator and node keys, sorted by id
     size_t revocation_count, revocation_capacity;
     bool has_fork;
 };
 
 enum {
-    AUTHORITY_LOG_KNOWN = 1,   // already here; nothing changed
-    AUTHORITY_LOG_FORK,        // added, and it parts from an entry we have
-    AUTHORITY_LOG_GAP,         // what it follows is not here; *ret_needed is the number to ask for
-    AUTHORITY_LOG_NOT_ROOT,    // signed by somebody else, or by a root key its own branch revoked
-    AUTHORITY_LOG_FORGED,      // the signature does not hold
-    AUTHORITY_LOG_MALFORMED,   // not an authority entry, or not well formed
-    AUTHORITY_LOG_FULL,        // LIMIT_AUTHORITY_COUNT_MAX entries are here
-    AUTHORITY_LOG_WRONG_FLEET, // init: the genesis of another fleet
+    AUTHORITY_LOG_KNOWN = 1,   // the entry is already in the log
+    AUTHORITY_LOG_FORK,        // the entry was added and creates a fork
+    AUTHORITY_LOG_GAP,         // the parent entry is missing; *ret_needed is the number to request
+    AUTHORITY_LOG_NOT_ROOT,    // the signer is not a root key, or is revoked on this branch
+    AUTHORITY_LOG_FORGED,      // the signature is invalid
+    AUTHORITY_LOG_MALFORMED,   // the record is not a well-formed authority entry
+    AUTHORITY_LOG_FULL,        // the log already has LIMIT_AUTHORITY_COUNT_MAX entries
+    AUTHORITY_LOG_WRONG_FLEET, // from init only: the genesis record belongs to another fleet
 };
 
-// `pinned` is the fleet id this machine was given by init or join. 0, AUTHORITY_LOG_WRONG_FLEET, _FORGED
-// or _MALFORMED; on failure the log is left zeroed.
+// Starts a log from a genesis record, which must match `pinned`, the fleet id saved by init or join. Returns
+// 0, AUTHORITY_LOG_WRONG_FLEET, _FORGED or _MALFORMED. On failure the log is left zeroed.
 int authority_log_init(struct authority_log *log, struct bytes genesis,
                        const struct fleet_id *pinned) WARN_UNUSED;
-void authority_log_deinit(struct authority_log *log); // safe on a zeroed one
+void authority_log_deinit(struct authority_log *log); // safe on a zeroed struct
 
-// Checks everything and adds. 0 and AUTHORITY_LOG_FORK: it is in the log, keep its bytes.
+// Verifies an entry and adds it. On 0 or AUTHORITY_LOG_FORK the entry is in the log, and the caller should
+// store it.
 int authority_log_add(struct authority_log *log, struct bytes envelope, uint64_t *ret_needed) WARN_UNUSED;
 
 struct authority_log_head authority_log_get_head(const struct authority_log *log);
-// Like the head's record id while there is no fork; with one it also covers the lost branches. Two logs
-// with equal summaries are equal: this is what packets carry.
+// Returns the digest that gossip packets carry to compare logs: the head's record id, or after a fork a hash
+// of all entries.
 struct hash authority_log_summary(const struct authority_log *log);
-// True when this entry (number 0: genesis) is in the log, on whichever branch.
+// Returns true if the entry is on any branch of the log. Number 0 is genesis.
 bool authority_log_has(const struct authority_log *log, uint64_t number, const struct hash *id);
-// The index of the first entry with at least this number: from there on send to a peer that lacks it.
+// Returns the index of the first entry numbered `number` or higher. Used to find the entries that a peer is
+// missing.
 size_t authority_log_index_of(const struct authority_log *log, uint64_t number);
 
-// The operator with this signer id, revoked ones too; NULL when the chain in force makes none.
+// Returns the operator with this id, even if revoked, or NULL if the active chain has none.
 const struct authority_log_operator *authority_log_find_operator(const struct authority_log *log,
                                                                  const struct node_id *id);
-// What that operator had at `number`; NULL when it was not one yet.
+// Returns the operator's grant as of entry `number`, or NULL if the operator was added later.
 const struct authority_log_grant *authority_log_find_grant(const struct authority_log_operator *operator_,
                                                            uint64_t number);
-// The key of a root or operator; NULL: neither.
+// Returns the public key of a root or operator, or NULL if `id` is neither.
 const struct public_key *authority_log_find_key(const struct authority_log *log, const struct node_id *id);
-// Of any key: root, operator, node. NULL: not revoked.
+// Returns the revocation of a root, operator or node key, or NULL if the key is not revoked.
 const struct authority_log_revocation *authority_log_find_revocation(const struct authority_log *log,
                                                                      const struct node_id *id);
-// Whether this record of a revoked key stays valid.
+// Returns true if the revocation lists `record` as still valid.
 bool authority_log_keeps(const struct authority_log_revocation *revocation, const struct hash *record);
 
 const char *authority_log_outcome_text(int outcome);

@@ -22,17 +22,17 @@ void directory_init(struct directory *directory)
 void directory_deinit(struct directory *directory)
 {
     while (directory->records.count)
-        directory_record_free(tree_take_any(&directory->records));
+        directory_record_free(tree_pop_any(&directory->records));
     while (directory->aside.count)
-        directory_record_free(tree_take_any(&directory->aside));
+        directory_record_free(tree_pop_any(&directory->aside));
     while (directory->nodes.count)
-        free(tree_take_any(&directory->nodes));
+        free(tree_pop_any(&directory->nodes));
     record_queue_deinit(&directory->dropped);
     free(directory->listed);
     *directory = (struct directory){0};
 }
 
-// --- does a record hold? -----------------------------------------------------
+// --- validation --------------------------------------------------------------
 
 static int outcome_of(enum permission permission)
 {
@@ -50,8 +50,8 @@ static int outcome_of(enum permission permission)
     }
 }
 
-// Invites and node records: what an operator gives.
-static int judge_grant(const struct authority_log *log, const struct directory_record *record,
+// Checks that the operator who signed an invite or node record may assign these labels.
+static int check_grant(const struct authority_log *log, const struct directory_record *record,
                        const struct labels *labels, uint64_t authority_number)
 {
     struct permission_request request = {
@@ -60,11 +60,11 @@ static int judge_grant(const struct authority_log *log, const struct directory_r
         .labels = labels,
         .authority_number = authority_number,
     };
-    return outcome_of(permission_judge(log, &record->signer, &request));
+    return outcome_of(permission_check(log, &record->signer, &request));
 }
 
-static int judge_time(const struct authority_log *log, const struct directory_record *invite,
-                      const struct directory_record *record)
+static int check_expiry(const struct authority_log *log, const struct directory_record *invite,
+                        const struct directory_record *record)
 {
     int64_t at_ms = record->body.admission.at_ms;
     const struct authority_log_operator *operator_ = authority_log_find_operator(log, &invite->signer);
@@ -74,14 +74,14 @@ static int judge_time(const struct authority_log *log, const struct directory_re
         return DIRECTORY_INVITE_UNKNOWN;
     if (at_ms > invite->body.invite.expires_ms || (grant->not_after_ms && at_ms > grant->not_after_ms))
         return DIRECTORY_TOO_LATE;
-    // Who let it in is revoked: then the revocation names each admission that stays.
+    // If the inviting operator or node is revoked, the admission is valid only if the revocation lists it.
     if (permission_is_void(log, &invite->signer, &record->id.hash) ||
         permission_is_void(log, &record->signer, &record->id.hash))
         return DIRECTORY_VOID;
     return 0;
 }
 
-static int judge_admission(const struct directory *directory, const struct authority_log *log,
+static int check_admission(const struct directory *directory, const struct authority_log *log,
                            const struct directory_record *record)
 {
     const struct admission *admission = &record->body.admission;
@@ -99,7 +99,7 @@ static int judge_admission(const struct directory *directory, const struct autho
         return DIRECTORY_NO_SUCH_USE;
     if (!directory_record_allows_name(&invite->body.invite, admission->name))
         return DIRECTORY_NAME_REFUSED;
-    int outcome = judge_time(log, invite, record);
+    int outcome = check_expiry(log, invite, record);
     if (outcome)
         return outcome;
     struct tree_node *use = tree_find(&directory->uses, admission);
@@ -107,7 +107,7 @@ static int judge_admission(const struct directory *directory, const struct autho
     return other && memcmp(&other->id, &record->id, sizeof other->id) < 0 ? DIRECTORY_USE_TAKEN : 0;
 }
 
-static int judge_keys(const struct directory *directory, const struct directory_record *record)
+static int check_keys(const struct directory *directory, const struct directory_record *record)
 {
     const struct directory_node *node = directory_find(directory, &record->signer);
     if (!node)
@@ -116,28 +116,28 @@ static int judge_keys(const struct directory *directory, const struct directory_
     if (!named)
         return DIRECTORY_ADMISSION_UNKNOWN;
     if (!directory_node_find_record(node, &record->body.keys.admission))
-        return DIRECTORY_NOT_YOURS;
+        return DIRECTORY_WRONG_NODE;
     if (node->keys && directory_record_order_of(record, node->keys) < 0)
         return DIRECTORY_OUTDATED;
     return 0;
 }
 
-static int judge(const struct directory *directory, const struct authority_log *log,
-                 const struct directory_record *record)
+static int check_record(const struct directory *directory, const struct authority_log *log,
+                        const struct directory_record *record)
 {
     switch (record->kind) {
     case ENVELOPE_INVITE:
-        return judge_grant(log, record, &record->body.invite.labels, record->body.invite.authority_number);
+        return check_grant(log, record, &record->body.invite.labels, record->body.invite.authority_number);
     case ENVELOPE_ADMISSION:
-        return judge_admission(directory, log, record);
+        return check_admission(directory, log, record);
     case ENVELOPE_KEYS:
-        return judge_keys(directory, record);
+        return check_keys(directory, record);
     default:
-        return judge_grant(log, record, &record->body.node.labels, record->body.node.authority_number);
+        return check_grant(log, record, &record->body.node.labels, record->body.node.authority_number);
     }
 }
 
-// --- putting records in force ------------------------------------------------
+// --- applying records --------------------------------------------------------
 
 static struct directory_node *node_of(struct directory *directory, const struct directory_record *record)
 {
@@ -152,7 +152,7 @@ static struct directory_node *node_of(struct directory *directory, const struct 
     return node;
 }
 
-// Older keys make room for newer ones.
+// Discards the node's current keys record, if any, before a newer one is applied.
 static void replace_keys(struct directory *directory, struct directory_node *node)
 {
     struct directory_record *old = node->keys;
@@ -182,7 +182,7 @@ static void apply(struct directory *directory, const struct authority_log *log,
         record->invite = tree_find(&directory->records, &record->body.admission.invite);
     }
     directory_node_add(node, record);
-    directory_node_settle(node, log);
+    directory_node_update(node, log);
 }
 
 static void put_aside(struct directory *directory, struct directory_record *record)
@@ -192,9 +192,9 @@ static void put_aside(struct directory *directory, struct directory_record *reco
     tree_add(&directory->aside, &record->by_id, &record->id);
 }
 
-// Those of `aside` that hold as things stand, in record id order, node records first: they rest on the log
-// alone, and what an expelled node signed rests on them. All are judged before any of them is put in force,
-// so that of two admissions for one use the lower id comes first whatever waits for what.
+// Collects the records in `aside` that are now valid, in record id order. Node records come first, because
+// they depend only on the authority log and may expel the signers of other records. No record is applied
+// until all are checked, so that the lower id always wins between two admissions for the same use.
 static size_t collect_ready(const struct directory *directory, const struct authority_log *log,
                             struct directory_record **ready)
 {
@@ -202,12 +202,12 @@ static size_t collect_ready(const struct directory *directory, const struct auth
     for (int pass = 0; pass < 2; pass++)
         for (struct directory_record *record = tree_find_first(&directory->aside); record;
              record = tree_find_after(&directory->aside, &record->id))
-            if ((record->kind == ENVELOPE_NODE) == (pass == 0) && judge(directory, log, record) == 0)
+            if ((record->kind == ENVELOPE_NODE) == (pass == 0) && check_record(directory, log, record) == 0)
                 ready[count++] = record;
     return count;
 }
 
-// Puts in force what was set aside and holds, until nothing more does.
+// Applies records from `aside` that have become valid, repeating until no more do.
 static void revive(struct directory *directory, const struct authority_log *log)
 {
     while (directory->aside.count) {
@@ -215,8 +215,8 @@ static void revive(struct directory *directory, const struct authority_log *log)
             base_alloc(directory->aside.count, sizeof(struct directory_record *));
         size_t count = collect_ready(directory, log, ready), applied = 0;
         for (size_t i = 0; i < count; i++) {
-            if (judge(directory, log, ready[i]) != 0)
-                continue; // the one before it took its place
+            if (check_record(directory, log, ready[i]) != 0)
+                continue; // a record applied earlier in this loop invalidated this one
             tree_remove(&directory->aside, &ready[i]->id);
             apply(directory, log, ready[i]);
             applied++;
@@ -230,9 +230,9 @@ static void revive(struct directory *directory, const struct authority_log *log)
 void directory_recheck(struct directory *directory, const struct authority_log *log)
 {
     while (directory->nodes.count)
-        free(tree_take_any(&directory->nodes));
+        free(tree_pop_any(&directory->nodes));
     while (directory->records.count)
-        put_aside(directory, tree_take_any(&directory->records));
+        put_aside(directory, tree_pop_any(&directory->records));
     tree_init(&directory->uses, directory_record_compare_use);
     directory->live = (struct fingerprint){0};
     directory->generation++;
@@ -241,7 +241,7 @@ void directory_recheck(struct directory *directory, const struct authority_log *
 
 // --- adding ------------------------------------------------------------------
 
-// The key that must have signed it, or why there is none.
+// Finds the key that must have signed the envelope. Returns 0 or a DIRECTORY_* error.
 static int signer_find(const struct directory *directory, const struct authority_log *log,
                        const struct envelope *envelope, const struct public_key **ret_key)
 {
@@ -261,7 +261,7 @@ static int signer_find(const struct directory *directory, const struct authority
     return 0;
 }
 
-// 0: new and genuine.
+// Returns 0 if the record is new and its signature is valid.
 static int verify(const struct directory *directory, const struct authority_log *log,
                   const struct envelope *envelope, bool is_trusted, struct record_id *ret_id)
 {
@@ -298,21 +298,21 @@ static int add(struct directory *directory, const struct authority_log *log, str
     struct directory_record *record = directory_record_new(&id, &envelope);
     if (!record)
         return DIRECTORY_MALFORMED;
-    outcome = is_full(directory, record) ? DIRECTORY_FULL : judge(directory, log, record);
+    outcome = is_full(directory, record) ? DIRECTORY_FULL : check_record(directory, log, record);
     if (outcome) {
         directory_record_free(record);
         return outcome;
     }
     if (record->kind == ENVELOPE_ADMISSION && tree_find(&directory->uses, &record->body.admission)) {
-        // A second admission for a use, with the lower id: the first loses its place, and all that rests on
-        // it.
+        // This admission has a lower id than the existing one for the same use and replaces it. Records that
+        // depend on the old admission must be revalidated.
         put_aside(directory, record);
         directory_recheck(directory, log);
         return 0;
     }
     apply(directory, log, record);
     if (record->is_expelling)
-        directory_recheck(directory, log); // what rests on that node's word alone falls
+        directory_recheck(directory, log); // admissions signed by the expelled node may now be invalid
     else
         revive(directory, log);
     return 0;

@@ -66,9 +66,9 @@ static const struct directory_record *find_admission(const struct directory_node
     return record && record->kind == ENVELOPE_ADMISSION ? record : NULL;
 }
 
-// May the signer of this node record touch a node that has these labels?
-static bool may_touch(const struct authority_log *log, const struct directory_record *record,
-                      const struct labels *labels)
+// Returns true if the scope of the record's signer covers a node with these labels.
+static bool may_modify(const struct authority_log *log, const struct directory_record *record,
+                       const struct labels *labels)
 {
     const struct authority_log_operator *signer = authority_log_find_operator(log, &record->signer);
     const struct authority_log_grant *grant =
@@ -76,7 +76,7 @@ static bool may_touch(const struct authority_log *log, const struct directory_re
     return grant && scope_has_node(&grant->scope, labels);
 }
 
-static void take_admission(struct directory_node *node, const struct directory_record *record)
+static void apply_admission(struct directory_node *node, const struct directory_record *record)
 {
     const struct admission *body = &record->body.admission;
     node->name = body->name;
@@ -89,7 +89,7 @@ static void take_admission(struct directory_node *node, const struct directory_r
     node->record = record->id;
 }
 
-static void take_node_record(struct directory_node *node, const struct directory_record *record)
+static void apply_node_record(struct directory_node *node, const struct directory_record *record)
 {
     const struct node_record *body = &record->body.node;
     node->name = body->name;
@@ -102,10 +102,9 @@ static void take_node_record(struct directory_node *node, const struct directory
     node->record = record->id;
 }
 
-// Node records in order of serial, each judged against the labels that stand before its serial; of equal
-// serials that pass, the one with the higher id comes last and stays. Whatever comes after it, an expulsion
-// holds: who relabels a node at the same time does not let it in again.
-static void take_node_records(struct directory_node *node, const struct authority_log *log, bool has_labels)
+// Applies node records in serial order, checking each against the labels in effect before its serial. Among
+// equal serials the higher id wins. An expulsion is permanent, so a concurrent relabelling cannot undo it.
+static void apply_node_records(struct directory_node *node, const struct authority_log *log, bool has_labels)
 {
     struct labels before = node->labels;
     bool has_before = has_labels;
@@ -120,9 +119,9 @@ static void take_node_records(struct directory_node *node, const struct authorit
             has_before = has_labels;
             serial = record->body.node.serial;
         }
-        if (has_before && !may_touch(log, record, &before))
+        if (has_before && !may_modify(log, record, &before))
             continue;
-        take_node_record(node, record);
+        apply_node_record(node, record);
         has_labels = true;
         record->is_expelling = record->body.node.is_expelled;
         node->is_expelled |= record->is_expelling;
@@ -130,7 +129,7 @@ static void take_node_records(struct directory_node *node, const struct authorit
     }
 }
 
-static void take_keys(struct directory_node *node)
+static void apply_keys(struct directory_node *node)
 {
     node->has_keys = node->keys != NULL;
     if (!node->keys)
@@ -140,15 +139,15 @@ static void take_keys(struct directory_node *node)
     node->version = keys->version;
 }
 
-void directory_node_settle(struct directory_node *node, const struct authority_log *log)
+void directory_node_update(struct directory_node *node, const struct authority_log *log)
 {
     assert(node->records);
     const struct directory_record *admission = find_admission(node);
     node->labels = (struct labels){0};
     node->admitted_ms = admission ? admission->body.admission.at_ms : 0;
     if (admission)
-        take_admission(node, admission);
-    take_node_records(node, log, admission != NULL);
-    take_keys(node);
+        apply_admission(node, admission);
+    apply_node_records(node, log, admission != NULL);
+    apply_keys(node);
     node->is_revoked = node->is_expelled || authority_log_find_revocation(log, &node->id);
 }

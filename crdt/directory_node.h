@@ -1,4 +1,4 @@
-// directory_node.h - one node of the fleet, and which of the records about it is in force.
+// directory_node.h - a node's directory entry, derived from the valid records about that node.
 #ifndef CRDT_DIRECTORY_NODE_H
 #define CRDT_DIRECTORY_NODE_H
 
@@ -6,7 +6,7 @@
 #include "crdt/directory_record.h"
 
 struct directory_node {
-    struct tree_node by_id; // first
+    struct tree_node by_id; // must be the first member
     struct node_id id;
     struct public_key key;
     const char *name;
@@ -15,30 +15,30 @@ struct directory_node {
     uint32_t weight;
     const char *const *roles;
     size_t role_count;
-    uint64_t serial;         // of the node record in force; 0: an admission is
-    struct record_id record; // the admission or node record in force
-    bool has_keys;           // the next two only then
+    uint64_t serial;         // serial of the winning node record, or 0 if an admission applies
+    struct record_id record; // id of the winning admission or node record
+    bool has_keys;           // true if `datagram_key` and `version` are set
     struct public_key datagram_key;
-    const char *version; // of the software
-    bool is_revoked;     // by the root, or expelled by an operator: nobody talks to it
+    const char *version; // software version
+    bool is_revoked;     // revoked by the root or expelled by an operator; peers refuse the node
     bool is_expelled;
-    bool is_purged;      // and what it told of runs counts no more
-    int64_t admitted_ms; // 0: an operator made it a node
-    bool has_lost_name;  // a later one has it, and the jobs pinned to it (directory_settle_names)
-    struct directory_record *records; // admissions and node records that hold, by (serial, id)
-    struct directory_record *keys;    // NULL: none
+    bool is_purged;                   // expelled, and its run records are ignored as well
+    int64_t admitted_ms;              // wall time of admission, or 0 if an operator added the node directly
+    bool has_lost_name;               // a newer node has taken over the name and the jobs pinned to it
+    struct directory_record *records; // valid admissions and node records, sorted by (serial, id)
+    struct directory_record *keys;    // current keys record, or NULL
 };
 
 void directory_node_add(struct directory_node *node, struct directory_record *record);
-// The live admission or node record of this node with this id, or NULL.
+// Returns the node's valid admission or node record with this id, or NULL.
 const struct directory_record *directory_node_find_record(const struct directory_node *node,
                                                           const struct hash *id);
-// Whether an admission that this node signed holds although the node is expelled.
+// Returns true if the record that expelled `node` lists `admission` as still valid.
 bool directory_node_keeps(const struct directory_node *node, const struct record_id *admission);
-// Unix milliseconds; 0: an operator's record made it a member, and nobody admitted it.
+// Returns the time of the node's first admission in Unix ms, or 0 if an operator added the node directly.
 int64_t directory_node_joined_ms(const struct directory_node *node);
-// Works out everything but id and key from the records. The node must have one beside its keys.
-void directory_node_settle(struct directory_node *node, const struct authority_log *log);
+// Recomputes all fields except id and key. The node must have at least one admission or node record.
+void directory_node_update(struct directory_node *node, const struct authority_log *log);
 int directory_node_compare(const struct tree_node *node, const void *id);
 
 #endif

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define KEYS_STAMP (UINT64_C(1) << 63) // after everything that has a time
+#define KEYS_STAMP (UINT64_C(1) << 63) // sorts after every real timestamp
 
 static bool record_decode(struct directory_record *record, const struct envelope *envelope)
 {

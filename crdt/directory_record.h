@@ -1,4 +1,4 @@
-// directory_record.h - one signed record about nodes: an invite, an admission, a node's keys, a node record.
+// directory_record.h - a signed directory record: an invite, an admission, a keys record or a node record.
 #ifndef CRDT_DIRECTORY_RECORD_H
 #define CRDT_DIRECTORY_RECORD_H
 
@@ -7,39 +7,39 @@
 #include "proto/envelope.h"
 
 struct directory_record {
-    struct tree_node by_id; // first, so that the node is the record
+    struct tree_node by_id; // must be the first member
     struct record_id id;
-    struct tree_node by_use;               // admission
-    const struct directory_record *invite; // admission that holds: where its labels come from
-    struct directory_record *next;         // of its node
-    struct arena arena;                    // what the decoded body points into
+    struct tree_node by_use;               // link in directory.uses; admissions only
+    const struct directory_record *invite; // for a valid admission, the invite that supplies its labels
+    struct directory_record *next;         // next record about the same node
+    struct arena arena;                    // backs the pointers in `body`
     union {
         struct invite invite;
         struct admission admission;
         struct node_keys keys;
         struct node_record node;
     } body;
-    uint64_t stamp; // for the order of repair: what others rest on comes first
+    uint64_t stamp; // sort key for anti-entropy, chosen so that prerequisites come first
     struct node_id signer;
-    struct node_id subject; // the node it is about; zero for an invite
-    uint32_t size;          // of the envelope
+    struct node_id subject; // node that the record describes; zero for an invite
+    uint32_t size;          // size of `envelope` in bytes
     uint8_t kind;           // enum envelope_kind
-    bool is_live;           // holds under the present authority log; others wait or were superseded
-    bool is_expelling;      // node record: its signer may expel this node, and does
-    uint8_t envelope[];     // as it came
+    bool is_live;           // valid under the current authority log and not superseded
+    bool is_expelling;      // this is a node record that validly expels its subject
+    uint8_t envelope[];     // the signed bytes as received
 };
 
-// Decodes a verified envelope of kind 10 to 13; NULL when malformed.
+// Decodes a verified envelope of kind 10 to 13. Returns NULL if it is malformed.
 struct directory_record *directory_record_new(const struct record_id *id, const struct envelope *envelope);
 void directory_record_free(struct directory_record *record);
 struct bytes directory_record_bytes(const struct directory_record *record);
 int directory_record_compare(const struct tree_node *node, const void *id);
-// Of nodes embedded as by_use, with an admission as the key: by invite, then use.
+// Tree comparator for `by_use`: orders admissions by invite, then use number.
 int directory_record_compare_use(const struct tree_node *node, const void *admission);
 
-// Whether an invite lets a node have this name.
+// Returns true if `name` matches the invite's name pattern.
 bool directory_record_allows_name(const struct invite *invite, const char *name);
-// By serial, then record id.
+// Compares two records by serial, then record id.
 int directory_record_order_of(const struct directory_record *a, const struct directory_record *b);
 
 #endif

@@ -1,4 +1,5 @@
-// directory_view.c - looking at the directory: walks, proofs, the live list, the texts.
+// directory_view.c - directory queries: lookup, iteration, membership proofs, anti-entropy view and outcome
+// texts.
 #include "crdt/directory.h"
 
 #include <stdlib.h>
@@ -22,9 +23,9 @@ const struct directory_record *directory_find_record(const struct directory *dir
     return record ? record : tree_find(&directory->aside, id);
 }
 
-bool directory_take_dropped(struct directory *directory, struct record_id *ret_id)
+bool directory_pop_dropped(struct directory *directory, struct record_id *ret_id)
 {
-    return record_queue_take(&directory->dropped, ret_id);
+    return record_queue_pop(&directory->dropped, ret_id);
 }
 
 static int compare_name(const void *left, const void *right)
@@ -36,7 +37,7 @@ static int compare_name(const void *left, const void *right)
     return order ? order : memcmp(&(*a)->id, &(*b)->id, sizeof(struct node_id));
 }
 
-void directory_settle_names(struct directory *directory)
+void directory_resolve_names(struct directory *directory)
 {
     AUTO_FREE struct directory_node **nodes = base_alloc(directory->nodes.count + 1, sizeof *nodes);
     size_t count = 0;
@@ -54,7 +55,7 @@ void directory_settle_names(struct directory *directory)
 // --- proof -------------------------------------------------------------------
 
 struct proof_node {
-    struct tree_node by_id; // first
+    struct tree_node by_id; // must be the first member
     struct node_id id;
 };
 
@@ -63,8 +64,8 @@ static int compare_proof_node(const struct tree_node *node, const void *id)
     return memcmp(&((const struct proof_node *)(const void *)node)->id, id, sizeof(struct node_id));
 }
 
-// A node's own records go out after those of whoever admitted it. Chains of invitations are as deep as the
-// fleet is large, so nodes wait on a stack of our own.
+// A frame of the depth-first search that emits a node's records after those of its inviter. The stack is
+// explicit because an invitation chain can be as long as the fleet is large.
 struct proof_step {
     const struct directory_node *node;
     bool is_expanded;
@@ -131,7 +132,7 @@ void directory_prove(const struct directory *directory, const struct node_id *id
         }
     }
     while (proof.visited.count)
-        free(tree_take_any(&proof.visited));
+        free(tree_pop_any(&proof.visited));
     free(proof.steps);
 }
 
@@ -163,24 +164,24 @@ const char *directory_outcome_text(int outcome)
 {
     static const char *const texts[] = {
         [0] = "added",
-        [DIRECTORY_KNOWN] = "known already",
+        [DIRECTORY_KNOWN] = "already known",
         [DIRECTORY_OUTDATED] = "newer keys are known",
-        [DIRECTORY_SIGNER_UNKNOWN] = "signer unknown here",
+        [DIRECTORY_SIGNER_UNKNOWN] = "unknown signer",
         [DIRECTORY_LOG_BEHIND] = "signed under a newer authority log than ours",
-        [DIRECTORY_NODE_UNKNOWN] = "signed by a node that is unknown here",
-        [DIRECTORY_INVITE_UNKNOWN] = "its invite is unknown here or holds no longer",
-        [DIRECTORY_ADMISSION_UNKNOWN] = "its admission is unknown here or holds no longer",
+        [DIRECTORY_NODE_UNKNOWN] = "signed by an unknown node",
+        [DIRECTORY_INVITE_UNKNOWN] = "the invite is unknown or no longer valid",
+        [DIRECTORY_ADMISSION_UNKNOWN] = "the admission is unknown or no longer valid",
         [DIRECTORY_OUT_OF_SCOPE] = "not in the signer's scope",
         [DIRECTORY_VOID] = "its signer is revoked",
-        [DIRECTORY_FORGED] = "the signature does not hold",
-        [DIRECTORY_MALFORMED] = "not well formed",
-        [DIRECTORY_WRONG_KIND] = "not a record about nodes",
-        [DIRECTORY_NOT_REDEEMER] = "not signed by the node the invite names",
-        [DIRECTORY_NO_SUCH_USE] = "the invite has no such use",
-        [DIRECTORY_USE_TAKEN] = "that use of the invite admitted another node",
-        [DIRECTORY_TOO_LATE] = "the invite had ended",
+        [DIRECTORY_FORGED] = "invalid signature",
+        [DIRECTORY_MALFORMED] = "malformed record",
+        [DIRECTORY_WRONG_KIND] = "not a directory record",
+        [DIRECTORY_NOT_REDEEMER] = "not signed by the node named in the invite",
+        [DIRECTORY_NO_SUCH_USE] = "the invite's use limit is exceeded",
+        [DIRECTORY_USE_TAKEN] = "the invite was already used by another node",
+        [DIRECTORY_TOO_LATE] = "the invite had expired",
         [DIRECTORY_NAME_REFUSED] = "the invite does not allow this name",
-        [DIRECTORY_NOT_YOURS] = "keys that name the admission of another node",
+        [DIRECTORY_WRONG_NODE] = "the keys record refers to another node's admission",
         [DIRECTORY_FULL] = "the directory is full",
     };
     return TEXT_AT(texts, outcome, "refused");

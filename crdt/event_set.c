@@ -38,7 +38,7 @@ void event_set_deinit(struct event_set *set)
     *set = (struct event_set){0};
 }
 
-// --- where things stand --------------------------------------------------------
+// --- lookup --------------------------------------------------------------------
 
 static struct reconcile_item place_of(const struct event_set_item *item)
 {
@@ -78,7 +78,7 @@ const struct event_set_item *event_set_find(const struct event_set *set, const s
     return tree_find(&set->by_id, id);
 }
 
-// --- in and out ----------------------------------------------------------------
+// --- insertion and removal -----------------------------------------------------
 
 static void drop_at(struct event_set *set, size_t at)
 {
@@ -101,8 +101,9 @@ static size_t newest_of(const struct event_set *set, const struct node_id *signe
     return SIZE_MAX;
 }
 
-// The item that would have to go for one more of this signer; SIZE_MAX: there is room.
-static size_t surplus(const struct event_set *set, const struct node_id *signer)
+// Returns the index of the item to evict for one more event from `signer`, or SIZE_MAX if no limit is
+// reached.
+static size_t find_victim(const struct event_set *set, const struct node_id *signer)
 {
     size_t at;
     if (find_signer(set, signer, &at) && set->signers[at].count >= EVENT_SET_SIGNER_COUNT_MAX)
@@ -110,9 +111,9 @@ static size_t surplus(const struct event_set *set, const struct node_id *signer)
     return set->count >= LIMIT_EVENT_COUNT_MAX ? set->count - 1 : SIZE_MAX;
 }
 
-static void keep(struct event_set *set, struct event_set_item *item)
+static void insert_item(struct event_set *set, struct event_set_item *item)
 {
-    size_t last = surplus(set, &item->signer);
+    size_t last = find_victim(set, &item->signer);
     if (last != SIZE_MAX)
         drop_at(set, last);
     const struct reconcile_item place = place_of(item);
@@ -125,9 +126,9 @@ static void keep(struct event_set *set, struct event_set_item *item)
     set->generation++;
 }
 
-// --- who may say it ------------------------------------------------------------
+// --- authorization -------------------------------------------------------------
 
-static int judge_operator(const struct event_set_trust *trust, struct event_set_item *item)
+static int authorize_operator(const struct event_set_trust *trust, struct event_set_item *item)
 {
     char namespace_name[NAME_ROOM], name[NAME_ROOM];
     bool is_split = name_split_job(item->name, namespace_name, name);
@@ -137,7 +138,7 @@ static int judge_operator(const struct event_set_trust *trust, struct event_set_
                                                .namespace_name = namespace_name,
                                                .stamp = item->stamp,
                                                .authority_number = item->authority_number};
-    enum permission permission = permission_judge(trust->log, &item->signer, &request);
+    enum permission permission = permission_check(trust->log, &item->signer, &request);
     item->is_denied = permission != PERMISSION_GRANTED;
     if (permission_is_accepted(permission))
         return 0;
@@ -146,23 +147,23 @@ static int judge_operator(const struct event_set_trust *trust, struct event_set_
                                            : EVENT_SET_OUT_OF_SCOPE;
 }
 
-static int judge(const struct event_set_trust *trust, struct event_set_item *item)
+static int authorize(const struct event_set_trust *trust, struct event_set_item *item)
 {
     if (!item->is_of_node)
-        return judge_operator(trust, item);
+        return authorize_operator(trust, item);
     const struct directory_node *node = directory_find(trust->directory, &item->signer);
     item->is_denied = !node || node->is_revoked;
     return node && node->is_revoked ? EVENT_SET_VOID : 0;
 }
 
-// --- an event arrives ------------------------------------------------------------
+// --- adding events ---------------------------------------------------------------
 
 struct arrival {
     const struct event_set_trust *trust;
     struct envelope envelope;
     const struct public_key *key;
-    struct event_set_item item; // not in the set yet
-    bool is_trusted;            // from our own disk
+    struct event_set_item item; // the decoded event, not yet in the set
+    bool is_trusted;            // loaded from local disk, so the signature is not checked
 };
 
 static int read(struct arrival *arrival, struct bytes input)
@@ -172,7 +173,7 @@ static int read(struct arrival *arrival, struct bytes input)
     if (envelope_parse(input, &arrival->envelope) || arrival->envelope.kind != ENVELOPE_EVENT)
         return EVENT_SET_MALFORMED;
     int malformed = event_record_decode(arrival->envelope.body, &arena, &event);
-    arena_deinit(&arena); // what is kept does not point there
+    arena_deinit(&arena); // the fields used below do not point into the arena
     if (malformed)
         return EVENT_SET_MALFORMED;
     struct event_set_item *item = &arrival->item;
@@ -204,9 +205,9 @@ static int identify(const struct event_set *set, struct arrival *arrival)
     return is_same ? EVENT_SET_KNOWN : 0;
 }
 
-static int find_room(const struct event_set *set, const struct event_set_item *item)
+static int check_capacity(const struct event_set *set, const struct event_set_item *item)
 {
-    size_t last = surplus(set, &item->signer);
+    size_t last = find_victim(set, &item->signer);
     if (last == SIZE_MAX)
         return 0;
     const struct reconcile_item place = place_of(item), there = place_of(set->items[last]);
@@ -222,9 +223,10 @@ static int verify(const struct event_set *set, const struct arrival *arrival)
     return event_set_find(set, &arrival->item.id.hash) ? EVENT_SET_KNOWN : 0;
 }
 
-// With `wall_ms` from a person; without, from a peer or the disk. What costs least comes first.
-static int arrive(struct event_set *set, struct arrival *arrival, struct bytes input, const int64_t *wall_ms,
-                  struct record_id *ret_id)
+// Validates and inserts an event, running the cheapest checks first. `wall_ms` is non-NULL only for events
+// from a local client.
+static int add_event(struct event_set *set, struct arrival *arrival, struct bytes input,
+                     const int64_t *wall_ms, struct record_id *ret_id)
 {
     int outcome = read(arrival, input);
     if (!outcome && arrival->item.expires_ms <= set->pruned_ms)
@@ -234,9 +236,9 @@ static int arrive(struct event_set *set, struct arrival *arrival, struct bytes i
     if (!outcome)
         outcome = identify(set, arrival);
     if (!outcome)
-        outcome = find_room(set, &arrival->item);
+        outcome = check_capacity(set, &arrival->item);
     if (!outcome)
-        outcome = judge(arrival->trust, &arrival->item);
+        outcome = authorize(arrival->trust, &arrival->item);
     if (!outcome)
         outcome = verify(set, arrival);
     if (!outcome || outcome == EVENT_SET_KNOWN)
@@ -245,34 +247,34 @@ static int arrive(struct event_set *set, struct arrival *arrival, struct bytes i
         return outcome;
     struct event_set_item *item = base_copy(&arrival->item, sizeof arrival->item);
     buffer_add(&item->envelope, input.data, input.size);
-    keep(set, item);
+    insert_item(set, item);
     return 0;
 }
 
 int event_set_add(struct event_set *set, const struct event_set_trust *trust, struct bytes envelope,
                   struct record_id *ret_id)
 {
-    return arrive(set, &(struct arrival){.trust = trust}, envelope, NULL, ret_id);
+    return add_event(set, &(struct arrival){.trust = trust}, envelope, NULL, ret_id);
 }
 
 int event_set_submit(struct event_set *set, const struct event_set_trust *trust, struct bytes envelope,
                      int64_t wall_ms, struct record_id *ret_id)
 {
-    return arrive(set, &(struct arrival){.trust = trust}, envelope, &wall_ms, ret_id);
+    return add_event(set, &(struct arrival){.trust = trust}, envelope, &wall_ms, ret_id);
 }
 
 int event_set_restore(struct event_set *set, const struct event_set_trust *trust, struct bytes envelope)
 {
     struct record_id id;
-    return arrive(set, &(struct arrival){.trust = trust, .is_trusted = true}, envelope, NULL, &id);
+    return add_event(set, &(struct arrival){.trust = trust, .is_trusted = true}, envelope, NULL, &id);
 }
 
-// --- as time goes by -------------------------------------------------------------
+// --- revalidation and expiry -----------------------------------------------------
 
 void event_set_recheck(struct event_set *set, const struct event_set_trust *trust)
 {
     for (size_t i = set->count; i-- > 0;)
-        if (judge(trust, set->items[i]) != 0)
+        if (authorize(trust, set->items[i]) != 0)
             drop_at(set, i);
 }
 
@@ -287,9 +289,9 @@ void event_set_prune(struct event_set *set, int64_t wall_ms)
             drop_at(set, i);
 }
 
-bool event_set_take_dropped(struct event_set *set, struct record_id *ret_id)
+bool event_set_pop_dropped(struct event_set *set, struct record_id *ret_id)
 {
-    return record_queue_take(&set->dropped, ret_id);
+    return record_queue_pop(&set->dropped, ret_id);
 }
 
 struct hash event_set_fingerprint(const struct event_set *set)
@@ -312,16 +314,16 @@ struct reconcile_view event_set_live(struct event_set *set)
 const char *event_set_outcome_text(int outcome)
 {
     static const char *const TEXTS[] = {
-        [EVENT_SET_KNOWN] = "it is here already",
-        [EVENT_SET_SIGNER_UNKNOWN] = "it is signed by nobody this node knows",
-        [EVENT_SET_LOG_BEHIND] = "it is signed under a newer authority log",
-        [EVENT_SET_OUT_OF_SCOPE] = "its signer may not trigger anything in that namespace",
+        [EVENT_SET_KNOWN] = "the event is already known",
+        [EVENT_SET_SIGNER_UNKNOWN] = "the signer is unknown to this node",
+        [EVENT_SET_LOG_BEHIND] = "the event is signed under a newer authority log",
+        [EVENT_SET_OUT_OF_SCOPE] = "the signer may not trigger jobs in that namespace",
         [EVENT_SET_VOID] = "its signer is revoked",
-        [EVENT_SET_FORGED] = "its signature does not hold",
-        [EVENT_SET_MALFORMED] = "it is no well-formed event, or would live for more than a day",
-        [EVENT_SET_EXPIRED] = "it has expired",
-        [EVENT_SET_FULL] = "too many events have not expired yet; wait, or let them expire sooner",
-        [EVENT_SET_AHEAD] = "it is stamped ahead of this node's clock",
+        [EVENT_SET_FORGED] = "invalid signature",
+        [EVENT_SET_MALFORMED] = "the event is malformed or expires after more than a day",
+        [EVENT_SET_EXPIRED] = "the event has expired",
+        [EVENT_SET_FULL] = "too many unexpired events; wait, or use a shorter expiry",
+        [EVENT_SET_AHEAD] = "the event's timestamp is ahead of this node's clock",
     };
     return TEXT_AT(TEXTS, outcome, "");
 }

@@ -1,16 +1,16 @@
-// event_set.h - the events that have not expired: what operators and nodes said has happened.
+// event_set.h - the replicated set of unexpired custom events emitted by operators and nodes.
 //
-// A set of signed records (kind 50) that every node has, like the table, but for hours only. Each is verified
-// and judged before it enters: an operator needs the action `trigger` in the namespace of the event, a node
-// has to be one. Whose events a job listens to is the job's to say. Merging is adding: what a set holds
-// depends on the records alone, not on their order.
+// Every node holds these signed records (kind 50), like the job table, but only for hours. Each is verified
+// and authorized on entry: an operator needs the `trigger` action in the event's namespace, and a node must
+// be in the directory. Each job chooses which signers it accepts. Merging is set union, so arrival order does
+// not matter.
 //
-// Bounded, whatever storm there is: of each signer the first EVENT_SET_SIGNER_COUNT_MAX are kept, of all the
-// first LIMIT_EVENT_COUNT_MAX, by (stamp, record id). So what was there stays, what comes on top is refused,
-// before its signature costs anything, and all nodes end up with the same events.
+// The set is bounded. In (stamp, record id) order it keeps the first EVENT_SET_SIGNER_COUNT_MAX events per
+// signer and the first LIMIT_EVENT_COUNT_MAX overall. In an event storm, older events stay, newer ones are
+// rejected before the signature check, and all nodes converge on the same set.
 //
-// The data of an event stay in its envelope: only the runner reads them.
-// Memory: the set owns copies; pointers to items stay valid until the set changes.
+// The payload stays in the envelope; only the runner reads it. The set copies the records; pointers to items
+// are valid until the set changes.
 #ifndef CRDT_EVENT_SET_H
 #define CRDT_EVENT_SET_H
 
@@ -21,11 +21,11 @@
 enum { EVENT_SET_SIGNER_COUNT_MAX = LIMIT_EVENT_COUNT_MAX / 4 };
 
 struct event_set_item {
-    struct tree_node by_id; // first
+    struct tree_node by_id; // must be the first member
     struct record_id id;
     struct node_id signer;
-    bool is_of_node; // else of an operator
-    bool is_denied;  // its signer was revoked or narrowed since: it makes nothing due
+    bool is_of_node; // true if signed by a node, false if by an operator
+    bool is_denied;  // the signer has since lost permission, so the event triggers nothing
     uint64_t stamp;
     uint64_t authority_number;
     int64_t expires_ms;
@@ -34,7 +34,7 @@ struct event_set_item {
 };
 
 struct event_set_signer {
-    struct node_id id; // first
+    struct node_id id; // must be the first member
     size_t count;
 };
 
@@ -42,40 +42,41 @@ struct event_set {
     struct tree by_id;
     struct event_set_item **items; // owned; ascending by (stamp, id)
     size_t count, capacity;
-    struct event_set_signer *signers; // owned; by id
+    struct event_set_signer *signers; // owned; event count per signer, sorted by id
     size_t signer_count, signer_capacity;
     struct fingerprint live;
-    uint64_t generation; // rises with every change
-    int64_t pruned_ms;   // what expires by then is gone and stays gone
+    uint64_t generation; // incremented on every change
+    int64_t pruned_ms;   // events that expire at or before this time are dropped and rejected
     struct record_queue dropped;
-    struct reconcile_item *listed; // event_set_live, when it was last asked for
+    struct reconcile_item *listed; // cached result of event_set_live()
     uint64_t listed_generation;
 };
 
 enum {
     EVENT_SET_KNOWN = 1,
-    EVENT_SET_SIGNER_UNKNOWN, // neither operator nor node: ask the sender for what it rests on
-    EVENT_SET_LOG_BEHIND,     // signed under a newer authority log than ours; the same remedy
+    EVENT_SET_SIGNER_UNKNOWN, // unknown signer: fetch the sender's authority log and directory
+    EVENT_SET_LOG_BEHIND,     // signed under a newer authority log: fetch the log, then retry
     EVENT_SET_OUT_OF_SCOPE,
-    EVENT_SET_VOID, // its signer was revoked before
+    EVENT_SET_VOID, // the signer is revoked
     EVENT_SET_FORGED,
     EVENT_SET_MALFORMED,
     EVENT_SET_EXPIRED,
     EVENT_SET_FULL,
-    EVENT_SET_AHEAD, // only from event_set_submit: stamped ahead of this clock
+    EVENT_SET_AHEAD, // from event_set_submit only: the stamp is ahead of the local clock
 };
 
 void event_set_init(struct event_set *set);
-void event_set_deinit(struct event_set *set); // safe on a zeroed one
+void event_set_deinit(struct event_set *set); // safe on a zeroed struct
 
-// What signers are judged by. Borrowed.
+// The data used to authorize signers. Both pointers are borrowed.
 struct event_set_trust {
     const struct authority_log *log;
     const struct directory *directory;
 };
 
-// From a peer; from a person at this node, with its clock; from this node's disk, verified before.
-// *ret_id is written for 0 and EVENT_SET_KNOWN.
+// These functions add an event from a peer (add), from a local client (submit, which also checks the stamp
+// against the clock) or from disk (restore, which skips the signature check). *ret_id is set on 0 and
+// EVENT_SET_KNOWN.
 int event_set_add(struct event_set *set, const struct event_set_trust *trust, struct bytes envelope,
                   struct record_id *ret_id) WARN_UNUSED;
 int event_set_submit(struct event_set *set, const struct event_set_trust *trust, struct bytes envelope,
@@ -83,14 +84,17 @@ int event_set_submit(struct event_set *set, const struct event_set_trust *trust,
 int event_set_restore(struct event_set *set, const struct event_set_trust *trust,
                       struct bytes envelope) WARN_UNUSED;
 
-// Somebody was revoked, narrowed or relabelled: judges all anew.
+// Reauthorizes all events after a key was revoked, a scope was narrowed or a node was relabelled.
 void event_set_recheck(struct event_set *set, const struct event_set_trust *trust);
-// Forgets what expired, by the full minute, so that nodes whose clocks differ a little forget together.
+// Drops expired events. The time is rounded down to the minute so that nodes with slightly different clocks
+// agree.
 void event_set_prune(struct event_set *set, int64_t wall_ms);
 
-const struct event_set_item *event_set_find(const struct event_set *set, const struct hash *id); // NULL: none
-// Records that are no longer kept: delete them from disk. False: no more.
-bool event_set_take_dropped(struct event_set *set, struct record_id *ret_id) WARN_UNUSED;
+// Returns NULL if not found
+const struct event_set_item *event_set_find(const struct event_set *set, const struct hash *id);
+// Pops the id of a discarded record, which the caller should delete from disk. Returns false if there is
+// none.
+bool event_set_pop_dropped(struct event_set *set, struct record_id *ret_id) WARN_UNUSED;
 
 struct hash event_set_fingerprint(const struct event_set *set);
 struct reconcile_view event_set_live(struct event_set *set); // valid until the set changes

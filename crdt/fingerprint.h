@@ -1,21 +1,20 @@
-// fingerprint.h - equal sets of records have equal fingerprints, whatever the order they came in.
+// fingerprint.h - an incremental, order-independent hash of a set of records.
 //
-// The sum, mod 2^256, of the record ids of a set, and their count. A record id is a BLAKE2b-256 that
-// covers the whole signed record, stamp included, so adding and removing an element costs one addition
-// and needs nothing but its id. What leaves the room is the hash of sum and count.
+// The state is the count of the record ids and their sum mod 2^256. A record id is a BLAKE2b-256 of the whole
+// signed record, so adding or removing a record costs one addition and needs only its id. Only the hash of
+// sum and count is exposed.
 //
-// Why a sum and not XOR: with XOR anybody who may sign a few hundred records finds two sets that
-// cancel out by solving linear equations in minutes. With a sum mod 2^256 that takes a generalized
-// birthday search (Wagner 2002): tens of thousands of signed records and 2^30 or more hashes, and all
-// it buys is that replicas which were given different records by that same signer do not notice;
-// other signers' records still differ in the sum. Range reconciliation salts its own fingerprints.
+// XOR would be weaker: a signer of a few hundred records could find two colliding sets in minutes by solving
+// linear equations. A sum needs a generalized birthday attack (Wagner 2002), with tens of thousands of signed
+// records and at least 2^30 hashes. Even then the attacker only hides differences among its own records.
+// Range reconciliation salts its fingerprints as well.
 // Source: Clarke et al. 2003 (MSet-Add-Hash); Meyer, "Range-Based Set Reconciliation", 2023.
 #ifndef CRDT_FINGERPRINT_H
 #define CRDT_FINGERPRINT_H
 
 #include "proto/ids.h"
 
-struct fingerprint { // zeroed: the empty set
+struct fingerprint { // a zeroed struct is the empty set
     uint64_t sum[4]; // least significant word first
     uint64_t count;
 };

@@ -26,7 +26,7 @@ struct permission_request permission_order_request(const char *namespace_name, c
                                        .authority_number = authority_number};
 }
 
-enum permission permission_judge(const struct authority_log *log, const struct node_id *signer,
+enum permission permission_check(const struct authority_log *log, const struct node_id *signer,
                                  const struct permission_request *request)
 {
     const struct authority_log_operator *operator_ = authority_log_find_operator(log, signer);
@@ -50,7 +50,7 @@ bool permission_is_void(const struct authority_log *log, const struct node_id *s
     return revocation && !(record && authority_log_keeps(revocation, record));
 }
 
-bool permission_has_ended(const struct authority_log *log, const struct node_id *signer, int64_t wall_ms)
+bool permission_has_expired(const struct authority_log *log, const struct node_id *signer, int64_t wall_ms)
 {
     const struct authority_log_operator *operator_ = authority_log_find_operator(log, signer);
     int64_t end_ms = operator_ ? operator_->grants[operator_->grant_count - 1].not_after_ms : 0;
@@ -59,7 +59,7 @@ bool permission_has_ended(const struct authority_log *log, const struct node_id 
 
 bool permission_term_is_postdated(int64_t begin_ms, int64_t end_ms, int64_t wall_ms)
 {
-    const int64_t skew_ms = 60000; // clocks that are trusted differ by so much
+    const int64_t skew_ms = 60000; // maximum difference between two trusted clocks
     return end_ms && begin_ms - wall_ms > MAX_OF(end_ms - begin_ms, skew_ms);
 }
 
@@ -70,12 +70,12 @@ bool permission_is_postdated(const struct authority_log *log, const struct node_
     return now && permission_term_is_postdated(now->granted_ms, now->not_after_ms, wall_ms);
 }
 
-enum permission permission_judge_at(const struct authority_log *log, const struct node_id *signer,
+enum permission permission_check_at(const struct authority_log *log, const struct node_id *signer,
                                     const struct permission_request *request, int64_t wall_ms)
 {
-    enum permission permission = permission_judge(log, signer, request);
-    bool has_ended = permission == PERMISSION_GRANTED && permission_has_ended(log, signer, wall_ms);
-    return has_ended ? PERMISSION_ENDED : permission;
+    enum permission permission = permission_check(log, signer, request);
+    bool has_ended = permission == PERMISSION_GRANTED && permission_has_expired(log, signer, wall_ms);
+    return has_ended ? PERMISSION_EXPIRED : permission;
 }
 
 struct permission_reach permission_reach_of(const struct authority_log *log, const struct node_id *signer,
@@ -104,11 +104,11 @@ const char *permission_text(enum permission permission)
     static const char *const TEXTS[] = {
         [PERMISSION_GRANTED] = "granted",
         [PERMISSION_REVOKED] = "signer revoked",
-        [PERMISSION_ENDED] = "the term of its signer has ended",
+        [PERMISSION_EXPIRED] = "the signer's key has expired",
         [PERMISSION_NARROWED] = "no longer in the signer's scope",
         [PERMISSION_VOID] = "its signer is revoked",
         [PERMISSION_OUT_OF_SCOPE] = "not in the signer's scope",
-        [PERMISSION_UNKNOWN] = "signer unknown here",
+        [PERMISSION_UNKNOWN] = "unknown signer",
         [PERMISSION_BEHIND] = "signed under a newer authority log than ours",
     };
     return TEXT_AT(TEXTS, permission, "refused");

@@ -1,12 +1,12 @@
-// permission.h - may this signer say this? The one answer that table, directory and runner share.
+// permission.h - authorization of signed records, shared by the job table, the directory and the runner.
 //
-// A record tells at which authority number its author signed it (`authority_number`). What the author
-// was allowed is judged at that number, so a record is accepted or not whatever arrived first; a number
-// this log has not reached asks for the log. What may still run is judged at the present head: what a
-// signer said whose scope no longer covers it keeps its place in the table and runs nothing. The same holds
-// for the records of a revoked key that its revocation names; all others of that key are void, of whatever
-// kind and date. No clock is read: stamps are compared with stamps. (Stamps and numbers can be backdated by a
-// signer whose scope was narrowed or whose term has ended; against a signer who lies there is revocation.)
+// Each record carries the authority log position at which it was signed (`authority_number`). Whether the
+// record is accepted depends on the signer's scope at that position, and so not on arrival order. If the
+// local log is shorter, it must be fetched first. Whether the record may still start runs depends on the
+// current head: a record outside its signer's current scope stays in the table but runs nothing. The same
+// applies to records listed in the revocation of their key; all other records of a revoked key are invalid.
+// Stamps are compared only with other stamps, never with a clock. A signer whose scope was narrowed or whose
+// key expired can backdate records; the remedy is revocation.
 #ifndef CRDT_PERMISSION_H
 #define CRDT_PERMISSION_H
 
@@ -14,61 +14,61 @@
 
 enum permission {
     PERMISSION_GRANTED = 0,
-    // Accepted, but without the power to run anything:
-    PERMISSION_REVOKED,  // the signer was revoked later
-    PERMISSION_ENDED,    // the signer's term is over: only from permission_judge_at
-    PERMISSION_NARROWED, // the signer's present scope no longer covers it
-    // Not accepted:
-    PERMISSION_VOID,         // the signer is revoked, and its revocation does not name this record
-    PERMISSION_OUT_OF_SCOPE, // never covered
-    PERMISSION_UNKNOWN,      // no operator of this log: perhaps the sender has a newer one
-    PERMISSION_BEHIND,       // signed at an authority number this log has not reached
+    // The record is accepted but may not start runs:
+    PERMISSION_REVOKED,  // the signer was revoked after signing
+    PERMISSION_EXPIRED,  // the signer's key has expired; from permission_check_at only
+    PERMISSION_NARROWED, // the signer's current scope no longer covers the record
+    // The record is rejected:
+    PERMISSION_VOID,         // the signer is revoked, and the revocation does not list this record
+    PERMISSION_OUT_OF_SCOPE, // the signer's scope did not cover the record when it was signed
+    PERMISSION_UNKNOWN,      // the signer is not a known operator; the sender may have a newer log
+    PERMISSION_BEHIND,       // signed under a newer authority log than the local one
 };
 
 struct permission_request {
-    const struct hash *record; // its id; NULL: not signed yet
+    const struct hash *record; // record id, or NULL if the record is not signed yet
     const char *action;
-    const char *other_action;    // that is needed as well; NULL: none
-    const char *namespace_name;  // NULL: none concerned
-    const char *user;            // NULL: none concerned
-    const struct labels *labels; // of the node that is invited or relabelled; NULL: none concerned
-    uint64_t stamp;              // 0: the record has none, only its number counts
+    const char *other_action;    // second required action, or NULL
+    const char *namespace_name;  // namespace to check, or NULL to skip the check
+    const char *user;            // Unix user to check, or NULL to skip the check
+    const struct labels *labels; // labels of the node being invited or relabelled, or NULL
+    uint64_t stamp;              // the record's stamp, or 0 to skip the expiry check
     uint64_t authority_number;
 };
 
-// What the signer of an order needs. Who changes the command can run anything, and so needs what a definition
-// needs, too. `user` is the order's.
+// Returns the permissions needed to sign a run request. A request that overrides the command (`user` is not
+// empty) can run anything, so it also needs permission to define jobs as that user.
 struct permission_request permission_order_request(const char *namespace_name, const char *user,
                                                    uint64_t stamp, uint64_t authority_number);
 
-enum permission permission_judge(const struct authority_log *log, const struct node_id *signer,
+enum permission permission_check(const struct authority_log *log, const struct node_id *signer,
                                  const struct permission_request *request);
 
-// Whether the signer, operator or node, is revoked and this record of it does not stay.
+// Returns true if the signer (operator or node) is revoked and the revocation does not list `record`.
 bool permission_is_void(const struct authority_log *log, const struct node_id *signer,
                         const struct hash *record);
-// Whether the signer's present term is over at this time. No merge asks this: a node that takes something
-// from a person does, by its clock, and the runner before each start, by its own.
-bool permission_has_ended(const struct authority_log *log, const struct node_id *signer, int64_t wall_ms);
-// Whether a term, of a key or a token, was begun under a clock so far ahead that it would last more than
-// twice as long as was meant. Such a term does not hold. Only who is sure of its own clock asks this.
+// Returns true if the signer's key has expired at `wall_ms`. Checked when a client submits a record and by
+// the runner before each start, but never when merging.
+bool permission_has_expired(const struct authority_log *log, const struct node_id *signer, int64_t wall_ms);
+// Returns true if the validity period of a key or token starts so far in the future that it would last more
+// than twice as long as intended. Such a period is invalid. Call only with a trusted clock.
 bool permission_term_is_postdated(int64_t begin_ms, int64_t end_ms, int64_t wall_ms);
 bool permission_is_postdated(const struct authority_log *log, const struct node_id *signer, int64_t wall_ms);
-// May it run at this time?
-enum permission permission_judge_at(const struct authority_log *log, const struct node_id *signer,
+// Like permission_check(), but also checks that the signer's key has not expired at `wall_ms`.
+enum permission permission_check_at(const struct authority_log *log, const struct node_id *signer,
                                     const struct permission_request *request, int64_t wall_ms);
-// Where the definitions of a signer may run: both its scope of today and that of the number it signed under
-// reach the node. Borrowed from the log.
+// The scopes that limit where a signer's jobs may run: the scope at signing time and the current one. Both
+// must cover the node. The pointers are borrowed from the log.
 struct permission_reach {
-    const struct scope *then, *now; // NULL: nowhere
+    const struct scope *then, *now; // NULL if the jobs may not run on any node
 };
 struct permission_reach permission_reach_of(const struct authority_log *log, const struct node_id *signer,
                                             uint64_t authority_number);
 bool permission_reaches(const struct permission_reach *reach, const struct labels *labels);
 
-// Granted, revoked, ended or narrowed.
+// Returns true for PERMISSION_GRANTED, _REVOKED, _ENDED and _NARROWED.
 bool permission_is_accepted(enum permission permission);
-// "signer revoked": for `denied: ...` and for refusals.
+// Returns a short reason for error messages, such as "signer revoked".
 const char *permission_text(enum permission permission);
 
 #endif

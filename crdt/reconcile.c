@@ -7,11 +7,11 @@
 #include <string.h>
 
 enum {
-    // What one range of a message may add to its answer, with the skip before it.
+    // Maximum reply size for one incoming range, including a preceding skip range.
     PIECE_SIZE_MAX = (RECONCILE_FANOUT + 1) * RECONCILE_WIRE_RANGE_SIZE_MAX + RECONCILE_WIRE_LIST_SIZE_MAX,
 };
 
-// Items first..last-1 of the view, in a range from `lower` to `upper`.
+// The items of the view with index in [first, last), and the bounds of their range.
 struct slice {
     struct reconcile_wire_bound lower, upper;
     size_t first, last;
@@ -22,7 +22,7 @@ struct answer {
     uint64_t salt;
     struct reconcile_wire_writer writer;
     struct record_queue *lacks;
-    bool is_empty; // nothing written but the header
+    bool is_empty; // only the header has been written so far
 };
 
 int reconcile_item_compare(const void *left, const void *right)
@@ -33,11 +33,11 @@ int reconcile_item_compare(const void *left, const void *right)
     return memcmp(&a->id, &b->id, sizeof a->id);
 }
 
-// --- what we say about a range -----------------------------------------------
+// --- writing ranges ----------------------------------------------------------
 
-// The first `size` bytes of a hash under the salt of this repair.
-static void salted(const struct answer *answer, const char *tag, const struct hash *of, uint8_t *out,
-                   size_t size)
+// Hashes `of` with the salt of this exchange and writes the first `size` bytes to `out`.
+static void salted_hash(const struct answer *answer, const char *tag, const struct hash *of, uint8_t *out,
+                        size_t size)
 {
     struct hasher hasher;
     hasher_start(&hasher, tag);
@@ -54,42 +54,44 @@ static void range_fingerprint(const struct answer *answer, const struct slice *s
     for (size_t i = slice->first; i < slice->last; i++)
         fingerprint_add(&sum, &answer->view->items[i].id);
     struct hash whole = fingerprint_hash(&sum);
-    salted(answer, "katydid-range-1", &whole, out, RECONCILE_WIRE_FINGERPRINT_SIZE);
+    salted_hash(answer, "katydid-range-1", &whole, out, RECONCILE_WIRE_FINGERPRINT_SIZE);
 }
 
 static void short_name(const struct answer *answer, const struct hash *id,
                        uint8_t out[RECONCILE_WIRE_SHORT_SIZE])
 {
-    salted(answer, "katydid-short-1", id, out, RECONCILE_WIRE_SHORT_SIZE);
+    salted_hash(answer, "katydid-short-1", id, out, RECONCILE_WIRE_SHORT_SIZE);
 }
 
-static void say(struct answer *answer, const struct slice *slice, enum reconcile_wire_mode mode,
-                struct bytes payload, size_t count)
+static void write_range(struct answer *answer, const struct slice *slice, enum reconcile_wire_mode mode,
+                        struct bytes payload, size_t count)
 {
     struct reconcile_wire_range range = {mode, slice->upper, payload, count};
     reconcile_wire_write(&answer->writer, &slice->lower, &range);
     answer->is_empty = false;
 }
 
-static void say_fingerprint(struct answer *answer, const struct slice *slice)
+static void write_fingerprint(struct answer *answer, const struct slice *slice)
 {
     uint8_t fingerprint[RECONCILE_WIRE_FINGERPRINT_SIZE];
     range_fingerprint(answer, slice, fingerprint);
-    say(answer, slice, RECONCILE_WIRE_FINGERPRINT, bytes_of(fingerprint, sizeof fingerprint), 0);
+    write_range(answer, slice, RECONCILE_WIRE_FINGERPRINT, bytes_of(fingerprint, sizeof fingerprint), 0);
 }
 
-static void say_list(struct answer *answer, const struct slice *slice)
+static void write_list(struct answer *answer, const struct slice *slice)
 {
     uint8_t names[RECONCILE_LIST_COUNT * RECONCILE_WIRE_SHORT_SIZE];
     size_t count = slice->last - slice->first;
     assert(count < RECONCILE_LIST_COUNT);
     for (size_t i = 0; i < count; i++)
         short_name(answer, &answer->view->items[slice->first + i].id, names + i * RECONCILE_WIRE_SHORT_SIZE);
-    say(answer, slice, RECONCILE_WIRE_LIST, bytes_of(names, count * RECONCILE_WIRE_SHORT_SIZE), count);
+    write_range(answer, slice, RECONCILE_WIRE_LIST, bytes_of(names, count * RECONCILE_WIRE_SHORT_SIZE),
+                count);
 }
 
-// Cuts the first of so many parts off a slice, and says its fingerprint; some items must stay.
-static void say_part(struct answer *answer, struct slice *slice, size_t parts)
+// Removes the first 1/`parts` of the slice and writes the fingerprint of that part. The rest must not be
+// empty.
+static void write_part(struct answer *answer, struct slice *slice, size_t parts)
 {
     const struct reconcile_item *items = answer->view->items;
     struct slice head = *slice;
@@ -97,33 +99,33 @@ static void say_part(struct answer *answer, struct slice *slice, size_t parts)
     assert(end > slice->first && end < slice->last);
     head.last = slice->first = end;
     head.upper = slice->lower = reconcile_wire_between(&items[end - 1], &items[end]);
-    say_fingerprint(answer, &head);
+    write_fingerprint(answer, &head);
 }
 
-static void say_split(struct answer *answer, struct slice slice)
+static void write_split(struct answer *answer, struct slice slice)
 {
     for (size_t parts = RECONCILE_FANOUT; parts > 1; parts--)
-        say_part(answer, &slice, parts);
-    say_fingerprint(answer, &slice);
+        write_part(answer, &slice, parts);
+    write_fingerprint(answer, &slice);
 }
 
 // --- the first message -------------------------------------------------------
 
-// As a split, but its last part is halved again and again and the very newest are listed: repairs are
-// mostly about those.
+// Splits the set into RECONCILE_FANOUT ranges, then halves the last range repeatedly and lists the newest
+// items, because most differences are recent.
 void reconcile_start(const struct reconcile_view *view, uint64_t salt, struct buffer *out)
 {
     struct answer answer = {.view = view, .salt = salt};
     struct slice slice = {.upper = {.is_end = true}, .last = view->count};
     reconcile_wire_start(&answer.writer, out, salt);
     for (size_t parts = RECONCILE_FANOUT; parts > 1 && view->count >= RECONCILE_LIST_COUNT; parts--)
-        say_part(&answer, &slice, parts);
+        write_part(&answer, &slice, parts);
     while (slice.last - slice.first >= RECONCILE_LIST_COUNT)
-        say_part(&answer, &slice, 2);
-    say_list(&answer, &slice);
+        write_part(&answer, &slice, 2);
+    write_list(&answer, &slice);
 }
 
-// --- answers -----------------------------------------------------------------
+// --- replies -----------------------------------------------------------------
 
 static void answer_fingerprint(struct answer *answer, const struct slice *slice, struct bytes theirs)
 {
@@ -132,12 +134,12 @@ static void answer_fingerprint(struct answer *answer, const struct slice *slice,
     if (bytes_equal(theirs, bytes_of(ours, sizeof ours)))
         return;
     if (slice->last - slice->first < RECONCILE_LIST_COUNT)
-        say_list(answer, slice);
+        write_list(answer, slice);
     else
-        say_split(answer, *slice);
+        write_split(answer, *slice);
 }
 
-// The index of a short name among `count`, or `count`.
+// Returns the index of `name` in `names`, or `count` if it is absent.
 static size_t name_find(struct bytes names, size_t count, const uint8_t name[RECONCILE_WIRE_SHORT_SIZE])
 {
     size_t i = 0;
@@ -167,7 +169,7 @@ static void answer_list(struct answer *answer, const struct slice *slice, struct
         wanted++;
     }
     if (wanted)
-        say(answer, slice, RECONCILE_WIRE_WANT, bytes_of(wants, wanted * sizeof name), wanted);
+        write_range(answer, slice, RECONCILE_WIRE_WANT, bytes_of(wants, wanted * sizeof name), wanted);
 }
 
 static void answer_want(struct answer *answer, const struct slice *slice, struct bytes names, size_t count)
@@ -198,7 +200,7 @@ static void answer_range(struct answer *answer, const struct slice *slice,
     }
 }
 
-// The first item not below a bound, at or after `from`.
+// Returns the index of the first item at or after `from` that is not below `bound`.
 static size_t item_index(const struct reconcile_view *view, size_t from,
                          const struct reconcile_wire_bound *bound)
 {
@@ -223,20 +225,20 @@ static bool is_well_formed(struct bytes message)
     return true;
 }
 
-// Answers range after range while there is room for what one may need.
+// Replies to each range until the reply is nearly full, then covers the remainder with one fingerprint.
 static void answer_all(struct answer *answer, struct reconcile_wire_reader *reader, size_t size_max)
 {
     struct slice slice = {0};
     struct reconcile_wire_range range;
     while (reconcile_wire_has_more(reader)) {
         bool is_read = reconcile_wire_read(reader, &range);
-        assert(is_read); // is_well_formed saw it
+        assert(is_read); // already validated by is_well_formed()
         slice.lower = slice.upper;
         slice.first = slice.last;
         if (answer->writer.out->size + PIECE_SIZE_MAX > size_max) {
             slice.upper = (struct reconcile_wire_bound){.is_end = true};
             slice.last = answer->view->count;
-            say_fingerprint(answer, &slice);
+            write_fingerprint(answer, &slice);
             return;
         }
         slice.upper = range.upper;

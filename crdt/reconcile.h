@@ -1,19 +1,18 @@
-// reconcile.h - finds which records two replicas lack of each other, for little more than what differs.
+// reconcile.h - range-based set reconciliation: finds the records that each of two replicas is missing, with
+// traffic roughly proportional to the difference.
 //
-// Both sides sort their live records by (stamp, record id). A message cuts that order into ranges and
-// says about each: nothing (we agree), its fingerprint, the short names of all I have there, or the short
-// names I want. An answer agrees, cuts a differing range into 16 finer ones, lists a short one, or names
-// what it lacks. Each side ends up with the records it must send: nothing is ever fetched by full id.
+// Both sides sort their live records by (stamp, record id). A message divides that order into ranges. For
+// each range it carries nothing (the sides agree), a fingerprint, the short ids of all the sender's records,
+// or the short ids that the sender wants. The reply splits a differing range into 16, lists a small range, or
+// requests missing records. Each side ends up knowing which records to send.
 //
-// There is no session: an answer is a function of the set and the message, and either side may forget
-// everything in between. The starter draws a salt that goes into every short name and fingerprint, so a
-// collision, by chance or by design, is gone in the next repair; the pings' full fingerprints decide
-// whether there must be one. Additions are cheap because they stand together at the newest end, which the
-// first message cuts finer and finer; an empty set costs one message.
+// The protocol is stateless: a reply depends only on the set and the message. The initiator picks a salt for
+// all short ids and fingerprints, so an accidental or crafted collision does not survive the next exchange.
+// The full fingerprints in pings decide whether an exchange is needed. New records are cheap to find because
+// the first message splits the newest end most finely. An empty set costs one message.
 //
-// Equal sets never get here (compare the fingerprints). Bytes: tests/unit/test_reconcile.c.
-// Source: Meyer, "Range-Based Set Reconciliation", SRDS 2023, and the ideas of negentropy. Where we
-// depart: salted short names instead of ids, bounds cut to the bits that separate, want-lists.
+// tests/unit/test_reconcile.c measures the traffic. Source: Meyer, "Range-Based Set Reconciliation", SRDS
+// 2023, and negentropy. Our changes: salted short ids, truncated bounds and want lists.
 #ifndef CRDT_RECONCILE_H
 #define CRDT_RECONCILE_H
 
@@ -26,29 +25,29 @@ struct reconcile_item {
     struct hash id;
 };
 
-struct reconcile_view { // ascending by (stamp, id), no doubles; must not change during a call
+struct reconcile_view { // sorted by (stamp, id), without duplicates; must not change during a call
     const struct reconcile_item *items;
     size_t count;
 };
 
 enum {
-    RECONCILE_DONE = 1,  // nothing to answer: this repair is over
-    RECONCILE_MALFORMED, // cut off, out of order, or of a version this build does not read
+    RECONCILE_DONE = 1,  // no reply is needed; the exchange is complete
+    RECONCILE_MALFORMED, // the message is truncated, out of order or of an unsupported version
     RECONCILE_FANOUT = 16,
-    RECONCILE_LIST_COUNT = 32, // a range with fewer is listed
+    RECONCILE_LIST_COUNT = 32, // ranges with fewer items than this are sent as a list
 };
 
-// Of two items; fit for qsort and proto/sorted.h.
+// Compares two struct reconcile_item, for qsort and proto/sorted.h.
 int reconcile_item_compare(const void *left, const void *right);
 
-// Appends the first message; never more than LIMIT_STREAM_FRAME_SIZE_MAX bytes. `salt`: drawn anew.
+// Appends the opening message, at most LIMIT_STREAM_FRAME_SIZE_MAX bytes, to `out`. Use a fresh random `salt`
+// each time.
 void reconcile_start(const struct reconcile_view *view, uint64_t salt, struct buffer *out);
 
-// Reads a message and appends the answer, at most LIMIT_STREAM_FRAME_SIZE_MAX bytes (a longer one says
-// of the rest that it differs and goes on next time), and what the other side lacks of ours: send it.
-// An id comes at most once per answer.
-// 0: send the answer; RECONCILE_DONE or RECONCILE_MALFORMED: nothing to send. A malformed message changes
-// nothing.
+// Processes a message. Appends the reply to `out`, and to `lacks` the ids of records to send to the peer
+// (each at most once). The reply is limited to LIMIT_STREAM_FRAME_SIZE_MAX bytes; ranges that do not fit are
+// left for the next round. Returns 0 if there is a reply to send, else RECONCILE_DONE or RECONCILE_MALFORMED.
+// A malformed message changes nothing.
 int reconcile_answer(const struct reconcile_view *view, struct bytes message, struct buffer *out,
                      struct record_queue *lacks) WARN_UNUSED;
 

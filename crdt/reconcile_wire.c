@@ -22,7 +22,7 @@ struct reconcile_wire_bound reconcile_wire_between(const struct reconcile_item *
 {
     struct reconcile_wire_bound bound = {0};
     bound.item.stamp = high->stamp;
-    if (low->stamp != high->stamp) { // the highest bit that differs is set in the higher: the rest can go
+    if (low->stamp != high->stamp) { // bits below the highest differing bit are not needed
         int shift = 63 - __builtin_clzll(low->stamp ^ high->stamp);
         bound.item.stamp = high->stamp >> shift << shift;
         return bound;

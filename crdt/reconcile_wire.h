@@ -1,14 +1,14 @@
-// reconcile_wire.h - the messages of crdt/reconcile.h, byte by byte.
+// reconcile_wire.h - wire format of the set reconciliation messages (crdt/reconcile.h).
 //
-//   message   version u8 | salt u64 | range...         what follows the last range is agreed
-//   range     head u8 | bound | payload                covers from the range before it to its bound
+//   message   version u8 | salt u64 | range...         both sides agree on everything after the last range
+//   range     head u8 | bound | payload                extends from the previous bound to this one
 //   head      mode in the low 2 bits, form of the bound in the high 6
 //   bound     form 0..61   varint v: the stamp is (previous >> form) + v, << form; the id is zero
-//             form 62      varint: stamp - previous stamp; u8 n; n bytes: the id begins so, zeroes follow
-//             form 63      no bytes: the end of everything
+//             form 62      varint: stamp - previous stamp; u8 n; the id's first n bytes (rest zero)
+//             form 63      no bytes: the end of the set
 //   payload   skip: none; fingerprint: 8 bytes; list, want: u8 count | 6 bytes each
-// A bound is exclusive, and above the one before. A writer cuts it to the few bits that separate two
-// items: a range costs 10 or 11 bytes.
+// Bounds are exclusive and strictly increasing. The writer truncates each to the bits needed to separate two
+// items, so a range takes 10 or 11 bytes.
 #ifndef CRDT_RECONCILE_WIRE_H
 #define CRDT_RECONCILE_WIRE_H
 
@@ -17,8 +17,8 @@
 enum reconcile_wire_mode {
     RECONCILE_WIRE_SKIP,
     RECONCILE_WIRE_FINGERPRINT,
-    RECONCILE_WIRE_LIST, // all that I have
-    RECONCILE_WIRE_WANT, // what you listed and I lack
+    RECONCILE_WIRE_LIST, // short ids of all the sender's items in the range
+    RECONCILE_WIRE_WANT, // short ids from the peer's list that the sender is missing
 };
 
 enum {
@@ -30,30 +30,30 @@ enum {
         1 + 10 + 1 + HASH_SIZE + 1 + (RECONCILE_LIST_COUNT - 1) * RECONCILE_WIRE_SHORT_SIZE,
 };
 
-struct reconcile_wire_bound { // zeroed: before everything
+struct reconcile_wire_bound { // a zeroed bound sorts before all items
     struct reconcile_item item;
-    bool is_end; // after everything
+    bool is_end; // the bound sorts after all items
 };
 
 struct reconcile_wire_range {
     enum reconcile_wire_mode mode;
     struct reconcile_wire_bound upper;
-    struct bytes payload; // the fingerprint, or `count` short names
+    struct bytes payload; // the fingerprint, or `count` short ids
     size_t count;
 };
 
 int reconcile_wire_compare(const struct reconcile_wire_bound *a, const struct reconcile_wire_bound *b);
-// The shortest bound above `low` and not above `high`; low < high.
+// Returns the shortest bound b with low < b <= high. Requires low < high.
 struct reconcile_wire_bound reconcile_wire_between(const struct reconcile_item *low,
                                                    const struct reconcile_item *high);
 
 struct reconcile_wire_writer {
     struct buffer *out;
-    struct reconcile_wire_bound last; // where the ranges written so far end
+    struct reconcile_wire_bound last; // upper bound of the last range written
 };
 
 void reconcile_wire_start(struct reconcile_wire_writer *writer, struct buffer *out, uint64_t salt);
-// Writes a range from `lower` to range->upper, and the skip before it where there is a gap.
+// Writes the range from `lower` to range->upper, preceded by a skip range if there is a gap.
 void reconcile_wire_write(struct reconcile_wire_writer *writer, const struct reconcile_wire_bound *lower,
                           const struct reconcile_wire_range *range);
 
@@ -62,11 +62,11 @@ struct reconcile_wire_reader {
     struct reconcile_wire_bound last;
 };
 
-// False: of another version, or cut off.
+// Reads the message header. Returns false if the message is truncated, too long or of another version.
 bool reconcile_wire_open(struct reconcile_wire_reader *reader, struct bytes message,
                          uint64_t *ret_salt) WARN_UNUSED;
 bool reconcile_wire_has_more(const struct reconcile_wire_reader *reader);
-// False: malformed.
+// Reads the next range. Returns false if it is malformed.
 bool reconcile_wire_read(struct reconcile_wire_reader *reader,
                          struct reconcile_wire_range *ret_range) WARN_UNUSED;
 

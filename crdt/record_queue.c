@@ -13,7 +13,7 @@ void record_queue_add(struct record_queue *queue, const struct record_id *id)
     *APPEND(queue->ids, queue->count, queue->capacity) = *id;
 }
 
-bool record_queue_take(struct record_queue *queue, struct record_id *ret_id)
+bool record_queue_pop(struct record_queue *queue, struct record_id *ret_id)
 {
     if (queue->next == queue->count) {
         queue->next = queue->count = 0;

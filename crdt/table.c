@@ -40,9 +40,9 @@ static void order_free(struct table_order *order)
 void table_deinit(struct table *table)
 {
     while (table->orders.count)
-        order_free(tree_take_any(&table->orders));
+        order_free(tree_pop_any(&table->orders));
     while (table->jobs.count)
-        table_job_free(tree_take_any(&table->jobs));
+        table_job_free(tree_pop_any(&table->jobs));
     record_queue_deinit(&table->changed_orders);
     free(table->dropped);
     free(table->listed);
@@ -50,7 +50,7 @@ void table_deinit(struct table *table)
     *table = (struct table){0};
 }
 
-// --- what changed ------------------------------------------------------------
+// --- change tracking ---------------------------------------------------------
 
 static void mark_job(struct table *table, struct table_job *job)
 {
@@ -66,7 +66,7 @@ static void mark_job(struct table *table, struct table_job *job)
     table->changed_last = job;
 }
 
-struct table_job *table_take_changed_job(struct table *table)
+struct table_job *table_pop_changed_job(struct table *table)
 {
     struct table_job *job = table->changed_first;
     if (!job)
@@ -79,10 +79,10 @@ struct table_job *table_take_changed_job(struct table *table)
     return job;
 }
 
-const struct table_order *table_take_changed_order(struct table *table)
+const struct table_order *table_pop_changed_order(struct table *table)
 {
     struct record_id id;
-    while (record_queue_take(&table->changed_orders, &id)) {
+    while (record_queue_pop(&table->changed_orders, &id)) {
         const struct table_order *order = table_find_order(table, &id);
         if (order)
             return order;
@@ -90,7 +90,7 @@ const struct table_order *table_take_changed_order(struct table *table)
     return NULL;
 }
 
-bool table_take_dropped(struct table *table, struct reconcile_item *ret_record)
+bool table_pop_dropped(struct table *table, struct reconcile_item *ret_record)
 {
     if (!table->dropped_count)
         return false;
@@ -98,7 +98,7 @@ bool table_take_dropped(struct table *table, struct reconcile_item *ret_record)
     return true;
 }
 
-// --- records in and out ------------------------------------------------------
+// --- insertion and removal ---------------------------------------------------
 
 static void record_forget(struct table *table, struct table_record *record)
 {
@@ -115,16 +115,16 @@ static void drop_from_job(struct table *table, struct table_job *job, struct tab
     table_record_free(record);
 }
 
-static void settle_job(struct table *table, struct table_job *job)
+static void update_job(struct table *table, struct table_job *job)
 {
-    if (table_job_settle(job, &table->live))
+    if (table_job_update(job, &table->live))
         mark_job(table, job);
     struct table_record *surplus;
     while ((surplus = table_job_find_surplus(job)))
         drop_from_job(table, job, surplus);
 }
 
-static void settle_order(struct table *table, struct table_record *record)
+static void update_order(struct table *table, struct table_record *record)
 {
     table_record_set_live(record, table_record_counts(record), &table->live);
     table->generation++;
@@ -138,7 +138,7 @@ static void add_order(struct table *table, struct table_record *record)
     table_record_order(record, &order->arena, &order->order);
     tree_add(&table->records, &record->by_id, &record->id);
     tree_add(&table->orders, &order->by_id, &record->id);
-    settle_order(table, record);
+    update_order(table, record);
 }
 
 static struct table_job *find_or_add_job(struct table *table, const struct table_job_key *key)
@@ -151,8 +151,8 @@ static struct table_job *find_or_add_job(struct table *table, const struct table
     return job;
 }
 
-// While thousands come, others ask again and again what is here (table_live).
-static void list(struct table *table, const struct table_record *record)
+// Appends a new record to the cached view, so that table_live() need not rebuild it during a bulk sync.
+static void append_listed(struct table *table, const struct table_record *record)
 {
     if (!table->listed || table->listed_count >= table->live.count)
         return;
@@ -170,19 +170,19 @@ static int add_to_job(struct table *table, struct table_record *record, const st
     }
     tree_add(&table->records, &record->by_id, &record->id);
     table_job_add(job, record);
-    struct record_id id = record->id; // the record may be the surplus that settling drops
+    struct record_id id = record->id; // copied because update_job() may free the record
 
-    settle_job(table, job);
+    update_job(table, job);
     const struct table_record *kept = table_find_record(table, &id);
     if (kept && kept->kind == TABLE_RECORD_DEFINITION)
-        mark_job(table, job); // one that is superseded had its due times too
+        mark_job(table, job); // even a superseded definition affects past due times
     if (!kept || !kept->is_live)
         return TABLE_SUPERSEDED;
-    list(table, kept);
+    append_listed(table, kept);
     return 0;
 }
 
-// --- judging -----------------------------------------------------------------
+// --- validation --------------------------------------------------------------
 
 static int outcome_of(enum permission permission)
 {
@@ -202,13 +202,13 @@ struct arrival {
     const struct authority_log *log;
     struct envelope envelope;
     struct record_id id;
-    struct table_record_reading reading;
+    struct table_record_fields reading;
     struct arena arena;
     enum permission permission;
-    bool is_trusted; // from our own disk
+    bool is_trusted; // loaded from local disk, so the signature is not checked
 };
 
-// Who signed it, and whether it is here already: 0 when it is new and genuine.
+// Parses the envelope and checks its signature. Returns 0 if the record is new and authentic.
 static int arrival_verify(struct table *table, struct arrival *arrival, struct bytes input)
 {
     int outcome = envelope_parse(input, &arrival->envelope);
@@ -232,13 +232,13 @@ static int arrival_verify(struct table *table, struct arrival *arrival, struct b
     return known ? TABLE_KNOWN : 0;
 }
 
-static int arrival_judge(const struct table *table, struct arrival *arrival)
+static int arrival_authorize(const struct table *table, struct arrival *arrival)
 {
     if (table_record_read(&arrival->envelope, &arrival->arena, &arrival->reading) != 0)
         return TABLE_MALFORMED;
     struct permission_request request = table_record_request(&arrival->reading);
     request.record = &arrival->id.hash;
-    arrival->permission = permission_judge(arrival->log, &arrival->envelope.signer, &request);
+    arrival->permission = permission_check(arrival->log, &arrival->envelope.signer, &request);
     if (!permission_is_accepted(arrival->permission))
         return outcome_of(arrival->permission);
     if (arrival->reading.expires_ms && arrival->reading.expires_ms <= table->pruned_ms)
@@ -246,7 +246,7 @@ static int arrival_judge(const struct table *table, struct arrival *arrival)
     return 0;
 }
 
-static int arrival_keep(struct table *table, struct arrival *arrival)
+static int arrival_store(struct table *table, struct arrival *arrival)
 {
     if (table->records.count >= TABLE_RECORD_COUNT_MAX)
         return TABLE_FULL;
@@ -260,10 +260,10 @@ static int arrival_keep(struct table *table, struct arrival *arrival)
     return add_to_job(table, record, &key);
 }
 
-// What this node may refuse a person, though merging takes it.
-static int arrival_refuse(const struct table *table, const struct arrival *arrival, int64_t wall_ms)
+// Runs the extra checks for a record from a local client. Merges must skip them, or replicas would diverge.
+static int check_submission(const struct table *table, const struct arrival *arrival, int64_t wall_ms)
 {
-    const struct table_record_reading *reading = &arrival->reading;
+    const struct table_record_fields *reading = &arrival->reading;
     if (reading->stamp > stamp_of_wall_ms(wall_ms + LIMIT_STAMP_AHEAD_MS))
         return TABLE_AHEAD;
     if (reading->kind == TABLE_RECORD_ORDER)
@@ -284,17 +284,17 @@ static int arrival_refuse(const struct table *table, const struct arrival *arriv
     return 0;
 }
 
-// With `wall_ms` the record comes from a person; without, from a peer or the disk.
-static int arrive(struct table *table, struct arrival *arrival, struct bytes envelope, const int64_t *wall_ms,
-                  struct record_id *ret_id)
+// Validates and stores a record. `wall_ms` is non-NULL only for records from a local client.
+static int add_record(struct table *table, struct arrival *arrival, struct bytes envelope,
+                      const int64_t *wall_ms, struct record_id *ret_id)
 {
     int outcome = arrival_verify(table, arrival, envelope);
     if (!outcome)
-        outcome = arrival_judge(table, arrival);
+        outcome = arrival_authorize(table, arrival);
     if (!outcome && wall_ms)
-        outcome = arrival_refuse(table, arrival, *wall_ms);
+        outcome = check_submission(table, arrival, *wall_ms);
     if (!outcome)
-        outcome = arrival_keep(table, arrival);
+        outcome = arrival_store(table, arrival);
     arena_deinit(&arrival->arena);
     if (outcome <= TABLE_SUPERSEDED)
         *ret_id = arrival->id;
@@ -305,63 +305,64 @@ int table_add(struct table *table, const struct authority_log *log, struct bytes
               struct record_id *ret_id)
 {
     struct arrival arrival = {.log = log};
-    return arrive(table, &arrival, envelope, NULL, ret_id);
+    return add_record(table, &arrival, envelope, NULL, ret_id);
 }
 
 int table_restore(struct table *table, const struct authority_log *log, struct bytes envelope)
 {
     struct arrival arrival = {.log = log, .is_trusted = true};
     struct record_id id;
-    return arrive(table, &arrival, envelope, NULL, &id);
+    return add_record(table, &arrival, envelope, NULL, &id);
 }
 
 int table_submit(struct table *table, const struct authority_log *log, struct bytes envelope, int64_t wall_ms,
                  struct record_id *ret_id)
 {
     struct arrival arrival = {.log = log};
-    return arrive(table, &arrival, envelope, &wall_ms, ret_id);
+    return add_record(table, &arrival, envelope, &wall_ms, ret_id);
 }
 
-// --- judging again, forgetting -----------------------------------------------
+// --- revalidation and pruning ------------------------------------------------
 
-// Most records need no second look: their signer has had one scope from the start and is in good standing.
-static bool is_settled(const struct authority_log *log, const struct table_record *record,
-                       const struct node_id *signer)
+// Returns true if the record needs no recheck because its signer's scope never changed and the key is not
+// revoked.
+static bool is_unaffected(const struct authority_log *log, const struct table_record *record,
+                          const struct node_id *signer)
 {
     const struct authority_log_operator *operator_ = authority_log_find_operator(log, signer);
     return record->permission == PERMISSION_GRANTED && !log->has_fork && operator_ &&
            operator_->grant_count == 1 && !operator_->is_revoked;
 }
 
-static enum permission record_judge(const struct authority_log *log, const struct table_record *record)
+static enum permission record_authorize(const struct authority_log *log, const struct table_record *record)
 {
     const struct envelope envelope = table_record_envelope(record);
     CLEANUP(arena_deinit) struct arena arena = {0};
-    struct table_record_reading reading;
-    if (is_settled(log, record, &envelope.signer))
+    struct table_record_fields reading;
+    if (is_unaffected(log, record, &envelope.signer))
         return PERMISSION_GRANTED;
     int outcome = table_record_read(&envelope, &arena, &reading);
     assert(outcome == 0);
     struct permission_request request = table_record_request(&reading);
     request.record = &record->id.hash;
-    return permission_judge(log, &envelope.signer, &request);
+    return permission_check(log, &envelope.signer, &request);
 }
 
 void table_recheck(struct table *table, const struct authority_log *log)
 {
     for (struct table_record *record = tree_find_first(&table->records); record;
          record = tree_find_after(&table->records, &record->id)) {
-        enum permission permission = record_judge(log, record);
+        enum permission permission = record_authorize(log, record);
         if (permission == record->permission)
             continue;
         record->permission = (uint8_t)permission;
         if (record->job)
             mark_job(table, record->job);
         else
-            settle_order(table, record);
+            update_order(table, record);
     }
     for (struct table_job *job = table->changed_first; job; job = job->next_changed)
-        settle_job(table, job);
+        update_job(table, job);
 }
 
 static void drop(struct table *table, struct table_record *record)
@@ -371,7 +372,7 @@ static void drop(struct table *table, struct table_record *record)
         if (record->is_live)
             mark_job(table, job);
         drop_from_job(table, job, record);
-        settle_job(table, job);
+        update_job(table, job);
         return;
     }
     struct table_order *order = tree_remove(&table->orders, &record->id);
@@ -400,7 +401,7 @@ static void drop_where(struct table *table, struct table_job *job,
     while (record) {
         bool is_dropped = should_drop(table, record);
         if (is_dropped)
-            drop(table, record); // others may go with it
+            drop(table, record); // may remove other records too, so the scan restarts
         record = is_dropped ? job->records : record->next;
     }
 }
@@ -408,7 +409,7 @@ static void drop_where(struct table *table, struct table_job *job,
 static void prune_job(struct table *table, struct table_job *job)
 {
     const struct table_job_key key = table_job_get_key(job);
-    drop_where(table, job, is_old); // a lifted pause goes before the resume that lifts it
+    drop_where(table, job, is_old); // first, so that a lifted pause is dropped before its resume
     drop_where(table, job, is_expired);
     if (!job->records && !job->is_changed) {
         tree_remove(&table->jobs, &key);

@@ -1,16 +1,15 @@
-// table.h - the replicated job table: which jobs there are, which are paused, what was ordered.
+// table.h - the replicated job table (a CRDT): job definitions, pauses, resumes, deletions and run requests.
 //
-// A set of signed records (definitions, pauses and resumes, deletes, orders) that every node has. Each
-// is verified and judged (crdt/permission.h) before it enters; what a name's records add up to is in
-// crdt/table_job.h. Merging is adding: equal sets of accepted records and equal authority logs give
-// byte-equal tables whatever the order of arrival; no merge reads a clock.
+// Every node holds the same set of signed records. Each is verified and authorized (crdt/permission.h) on
+// entry; crdt/table_job.h derives a job's state from its records. Merging is set union and never reads a
+// clock, so equal records and equal authority logs give identical tables in any arrival order.
 //
-// Spreading and repair: a record that table_add() answers with 0 is news and worth telling. Fingerprint
-// and live list cover the live records only; two tables with equal fingerprints act alike. Records of
-// signers unknown here are not stored: ask whoever sent them for its authority log, then for them again.
+// A record for which table_add() returns 0 is new and should be gossiped. The fingerprint and the
+// anti-entropy view cover live records only; tables with equal fingerprints behave the same. Records from
+// unknown signers are not stored: fetch the sender's authority log, then request them again.
 //
-// Memory: the table owns everything it points to. Pointers to jobs stay valid until table_prune or
-// table_deinit; those to records, orders and definitions until the next call that changes the table.
+// The table owns all its memory. Job pointers are valid until table_prune or table_deinit. Pointers to
+// records, run requests and definitions are valid until the table next changes.
 #ifndef CRDT_TABLE_H
 #define CRDT_TABLE_H
 
@@ -19,9 +18,9 @@
 #include "crdt/table_job.h"
 
 struct table_order {
-    struct tree_node by_id; // first
+    struct tree_node by_id; // must be the first member
     struct table_record *record;
-    struct order order; // decoded
+    struct order order; // decoded body of `record`
     struct arena arena;
 };
 
@@ -32,88 +31,92 @@ struct table {
     struct tree jobs;    // struct table_job, by name
     struct tree orders;  // struct table_order, by record id
     struct fingerprint live;
-    uint64_t generation;            // rises with every change of what is live or permitted
-    int64_t pruned_ms;              // what expires by then is gone and stays gone
-    struct table_job *pruning;      // the next to be pruned; NULL: all were
-    struct envelope_group verified; // whose records tend to come together
+    uint64_t generation;            // incremented when live records or their permissions change
+    int64_t pruned_ms;              // records that expire at or before this time are dropped and rejected
+    struct table_job *pruning;      // next job to prune, or NULL if the pass is complete
+    struct envelope_group verified; // last verified signature group; its records usually arrive together
     struct table_job *changed_first, *changed_last;
     struct record_queue changed_orders;
     struct reconcile_item *dropped; // owned
     size_t dropped_count, dropped_capacity;
-    struct table_job_cache *decoded; // owned; asking fills it
-    struct reconcile_item *listed;   // table_live, when it was last asked for
+    struct table_job_cache *decoded; // owned; cache of decoded definitions, filled on lookup
+    struct reconcile_item *listed;   // cached result of table_live()
     size_t listed_count, listed_capacity;
-    size_t sorted_count;           // of them; the others came since
-    struct fingerprint listed_sum; // `live`, unless something else happened than that they came
+    size_t sorted_count;           // length of the sorted prefix of `listed`; the rest was appended since
+    struct fingerprint listed_sum; // fingerprint of `listed`; the cache is stale if this differs from `live`
 };
 
 enum {
-    TABLE_KNOWN = 1,      // already here
-    TABLE_SUPERSEDED,     // accepted, and changes nothing that is live: keep it, do not tell it on
-    TABLE_SIGNER_UNKNOWN, // not stored: ask the sender for its authority log, then again
-    TABLE_LOG_BEHIND,     // not stored: signed under a newer authority log than ours; the same remedy
-    TABLE_OUT_OF_SCOPE,   // its signer may not say this
-    TABLE_VOID,           // its signer is revoked, and this record does not stay
-    TABLE_FORGED,         // the signature does not hold
+    TABLE_KNOWN = 1,      // the record is already in the table
+    TABLE_SUPERSEDED,     // accepted but already superseded: store the record, but do not gossip it
+    TABLE_SIGNER_UNKNOWN, // not stored: fetch the sender's authority log, then retry
+    TABLE_LOG_BEHIND,     // not stored: signed under a newer authority log; fetch the log, then retry
+    TABLE_OUT_OF_SCOPE,   // the signer's scope does not cover the record
+    TABLE_VOID,           // the signer is revoked, and the revocation does not list the record
+    TABLE_FORGED,         // the signature is invalid
     TABLE_MALFORMED,
-    TABLE_WRONG_KIND, // not a record of the table
-    TABLE_EXPIRED,    // forgotten everywhere
+    TABLE_WRONG_KIND, // the record is not of a kind that the job table stores
+    TABLE_EXPIRED,    // the record has expired and is pruned on all nodes
     TABLE_FULL,
-    // Only from table_submit:
-    TABLE_AHEAD,           // stamped more than LIMIT_STAMP_AHEAD_MS ahead of this clock
-    TABLE_NO_JOB,          // there is no such job to pause or delete
-    TABLE_STALE,           // the job was changed since its author looked
-    TABLE_TOO_MANY_PAUSES, // LIMIT_OPEN_PAUSE_COUNT_MAX are open
+    // The remaining outcomes come only from table_submit:
+    TABLE_AHEAD,           // the stamp is more than LIMIT_STAMP_AHEAD_MS ahead of the local clock
+    TABLE_NO_JOB,          // the job to pause or delete does not exist
+    TABLE_STALE,           // the job has changed since the client read it
+    TABLE_TOO_MANY_PAUSES, // the job already has LIMIT_OPEN_PAUSE_COUNT_MAX open pauses
 };
 
 void table_init(struct table *table);
-void table_deinit(struct table *table); // safe on a zeroed one
+void table_deinit(struct table *table); // safe on a zeroed struct
 
-// A record from a peer. *ret_id is written for 0, TABLE_KNOWN and TABLE_SUPERSEDED.
+// Verifies and adds a record from a peer. *ret_id is set on 0, TABLE_KNOWN and TABLE_SUPERSEDED.
 int table_add(struct table *table, const struct authority_log *log, struct bytes envelope,
               struct record_id *ret_id) WARN_UNUSED;
-// A record from this node's own disk: verified before it was stored, so its signature is not checked again.
+// Adds a record loaded from this node's disk. The signature was checked before storing and is not checked
+// again.
 int table_restore(struct table *table, const struct authority_log *log, struct bytes envelope) WARN_UNUSED;
-// A record from a person, through this node: what merging must take, a person's node may refuse.
+// Adds a record from a local client. Stricter than table_add(): it also rejects stale edits and future
+// stamps.
 int table_submit(struct table *table, const struct authority_log *log, struct bytes envelope, int64_t wall_ms,
                  struct record_id *ret_id) WARN_UNUSED;
 
-// The authority log changed: judge every record anew.
+// Reauthorizes all records after the authority log changed.
 void table_recheck(struct table *table, const struct authority_log *log);
-// Forgets what expired (orders a day after their window, pauses a day after their end) and superseded
-// records older than 35 days. Rounded down to the full hour, so that nodes whose clocks differ a little
-// forget together. Call it at start and every few minutes, with a trusted clock only. One call sees to
-// TABLE_PRUNE_COUNT jobs: call it again soon while `pruning` says that some are left.
+// Drops run requests and pauses a day after they end, and superseded records older than 35 days. The time is
+// rounded down to the hour so that nodes with slightly different clocks agree. Call at startup and every few
+// minutes, only with a trusted clock. Each call handles TABLE_PRUNE_COUNT jobs; call again soon while
+// `pruning` is set.
 void table_prune(struct table *table, int64_t wall_ms);
 
-// --- asking ---
+// --- queries ---
 
-// The active definition of `job`; table_job_definition says how long it stays.
+// Returns the active definition of `job`. See table_job_definition for the pointer's lifetime.
 const struct definition *table_definition(const struct table *table, struct table_job *job);
-// NULL when the name was never seen. A job of life 0 or even does not exist now.
+// Returns the job with this name, or NULL if the name is unknown. The job may be deleted: it exists only if
+// its incarnation is odd.
 struct table_job *table_find_job(const struct table *table, const char *namespace_name, const char *name);
-// Walk in name order; NULL first. Passes over names without any live record.
+// Iterates over jobs in name order, skipping those without live records. Pass NULL to get the first.
 struct table_job *table_next_job(const struct table *table, const struct table_job *last);
 const struct table_record *table_find_record(const struct table *table, const struct record_id *id);
-// Live or denied orders, in record id order; NULL first.
+// Iterates over live run requests, including denied ones, in record id order. Pass NULL to get the first.
 const struct table_order *table_next_order(const struct table *table, const struct table_order *last);
 const struct table_order *table_find_order(const struct table *table, const struct record_id *id);
 bool table_order_is_denied(const struct table_order *order);
 
-// What changed since it was last asked, each name once; NULL: no more. A job may have ceased to exist.
-struct table_job *table_take_changed_job(struct table *table);
-// Orders that came or changed permission; NULL: no more.
-const struct table_order *table_take_changed_order(struct table *table);
-// Records that are no longer kept here: delete them from disk. False: no more.
-bool table_take_dropped(struct table *table, struct reconcile_item *ret_record) WARN_UNUSED;
+// Pops the next job that has changed (or was deleted), or returns NULL. Several changes to a job are reported
+// once.
+struct table_job *table_pop_changed_job(struct table *table);
+// Pops the next run request that is new or whose permission changed, or returns NULL.
+const struct table_order *table_pop_changed_order(struct table *table);
+// Pops a discarded record, which the caller should delete from disk. Returns false if there is none.
+bool table_pop_dropped(struct table *table, struct reconcile_item *ret_record) WARN_UNUSED;
 
 // --- replication ---
 
-// Equal when the live records are equal. The first 16 bytes ride in pings.
+// Returns a hash of the set of live records. Pings carry its first 16 bytes.
 struct hash table_fingerprint(const struct table *table);
-// All live records by (stamp, id), for crdt/reconcile.h. Valid until the table changes.
+// Returns all live records sorted by (stamp, id), for crdt/reconcile.h. Valid until the table changes.
 struct reconcile_view table_live(struct table *table);
-// A hash over everything the table means: every live record, permission, life, active definition.
+// Returns a hash of the full derived state: live records, permissions, incarnations and active definitions.
 struct hash table_digest(const struct table *table);
 
 const char *table_outcome_text(int outcome);

@@ -13,7 +13,7 @@ struct table_job_decoded {
     struct definition definition;
 };
 
-// --- the active definition, decoded ------------------------------------------
+// --- definition cache --------------------------------------------------------
 
 static void cache_remove(struct table_job_decoded *decoded)
 {
@@ -32,7 +32,7 @@ static void cache_add(struct table_job_cache *cache, struct table_job_decoded *d
     cache->count++;
 }
 
-static void trim(struct table_job *job)
+static void cache_evict(struct table_job *job)
 {
     if (!job->decoded)
         return;
@@ -57,7 +57,7 @@ const struct definition *table_job_definition(struct table_job *job, struct tabl
         return NULL;
     if (!job->decoded) {
         if (cache->count == TABLE_JOB_DECODED_COUNT_MAX)
-            trim(cache->oldest->job);
+            cache_evict(cache->oldest->job);
         job->decoded = decode(job, cache);
     } else {
         cache_remove(job->decoded);
@@ -66,7 +66,7 @@ const struct definition *table_job_definition(struct table_job *job, struct tabl
     return &job->decoded->definition;
 }
 
-// --- the name and its list ---------------------------------------------------
+// --- the job and its record list ---------------------------------------------
 
 struct table_job *table_job_new(const struct table_job_key *key)
 {
@@ -83,7 +83,7 @@ void table_job_free(struct table_job *job)
 {
     if (!job)
         return;
-    trim(job);
+    cache_evict(job);
     while (job->records) {
         struct table_record *record = job->records;
         job->records = record->next;
@@ -127,17 +127,17 @@ void table_job_remove(struct table_job *job, struct table_record *record)
     job->record_count--;
     if (job->active == record) {
         job->active = NULL;
-        trim(job);
+        cache_evict(job);
     }
 }
 
-// --- what the records add up to ----------------------------------------------
+// --- derived state -----------------------------------------------------------
 
-struct settling {
+struct derived {
     uint64_t life;
     const struct table_record *active;
     const struct table_record *last_delete;
-    struct hash *lifted; // sorted
+    struct hash *lifted; // sorted ids of the pauses that were lifted
     size_t lifted_count;
 };
 
@@ -159,32 +159,33 @@ static int hash_order(const void *a, const void *b)
     return memcmp(a, b, sizeof(struct hash));
 }
 
-static void collect_lifted(const struct table_job *job, struct settling *settling)
+static void collect_lifted(const struct table_job *job, struct derived *derived)
 {
     size_t count = 0;
     for (const struct table_record *record = job->records; record; record = record->next)
-        if (is_resume_of(record, settling->life))
+        if (is_resume_of(record, derived->life))
             count += record->lift_count;
     if (!count)
         return;
-    settling->lifted = base_alloc(count, sizeof *settling->lifted);
+    derived->lifted = base_alloc(count, sizeof *derived->lifted);
     for (const struct table_record *record = job->records; record; record = record->next) {
-        if (!is_resume_of(record, settling->life))
+        if (!is_resume_of(record, derived->life))
             continue;
-        memcpy(settling->lifted + settling->lifted_count, record->lifts,
+        memcpy(derived->lifted + derived->lifted_count, record->lifts,
                record->lift_count * sizeof *record->lifts);
-        settling->lifted_count += record->lift_count;
+        derived->lifted_count += record->lift_count;
     }
-    qsort(settling->lifted, count, sizeof *settling->lifted, hash_order);
+    qsort(derived->lifted, count, sizeof *derived->lifted, hash_order);
 }
 
-static bool is_lifted(const struct settling *settling, const struct table_record *pause)
+static bool is_lifted(const struct derived *derived, const struct table_record *pause)
 {
-    return settling->lifted_count && bsearch(&pause->id.hash, settling->lifted, settling->lifted_count,
-                                             sizeof *settling->lifted, hash_order);
+    return derived->lifted_count && bsearch(&pause->id.hash, derived->lifted, derived->lifted_count,
+                                            sizeof *derived->lifted, hash_order);
 }
 
-// The author of the active definition edited this one, or saw it lose. One that says nothing saw all.
+// Returns true if the author of `active` had seen `record`. A definition that lists no predecessors is
+// assumed to have seen all.
 static bool was_seen(const struct table_record *active, const struct table_record *record)
 {
     for (size_t i = 0; i < active->lift_count; i++)
@@ -193,60 +194,60 @@ static bool was_seen(const struct table_record *active, const struct table_recor
     return active->lift_count == 0;
 }
 
-static bool is_rival(const struct table_record *active, const struct table_record *record)
+static bool is_concurrent(const struct table_record *active, const struct table_record *record)
 {
     return record->version == active->version ||
            (record->version + 1 == active->version && !was_seen(active, record));
 }
 
-static bool should_live(const struct settling *settling, const struct table_record *record)
+static bool should_be_live(const struct derived *derived, const struct table_record *record)
 {
     if (!table_record_counts(record))
         return false;
     switch (record->kind) {
     case TABLE_RECORD_DEFINITION:
-        return settling->active && record->life == settling->life && is_rival(settling->active, record);
+        return derived->active && record->life == derived->life && is_concurrent(derived->active, record);
     case TABLE_RECORD_PAUSE:
-        return settling->active && record->life == settling->life && !is_lifted(settling, record);
+        return derived->active && record->life == derived->life && !is_lifted(derived, record);
     case TABLE_RECORD_RESUME:
-        return settling->active && record->life == settling->life;
+        return derived->active && record->life == derived->life;
     default:
-        return record == settling->last_delete;
+        return record == derived->last_delete;
     }
 }
 
-static void settling_init(struct settling *settling, const struct table_job *job)
+static void derived_init(struct derived *derived, const struct table_job *job)
 {
     const struct table_record *definition = find_first(job, TABLE_RECORD_DEFINITION);
-    *settling = (struct settling){.last_delete = find_first(job, TABLE_RECORD_DELETE)};
+    *derived = (struct derived){.last_delete = find_first(job, TABLE_RECORD_DELETE)};
     if (definition)
-        settling->life = definition->life;
-    if (settling->last_delete && settling->last_delete->life > settling->life)
-        settling->life = settling->last_delete->life;
-    if (settling->life % 2)
-        settling->active = definition;
-    collect_lifted(job, settling);
+        derived->life = definition->life;
+    if (derived->last_delete && derived->last_delete->life > derived->life)
+        derived->life = derived->last_delete->life;
+    if (derived->life % 2)
+        derived->active = definition;
+    collect_lifted(job, derived);
 }
 
-bool table_job_settle(struct table_job *job, struct fingerprint *live)
+bool table_job_update(struct table_job *job, struct fingerprint *live)
 {
-    struct settling settling;
-    settling_init(&settling, job);
-    bool is_changed = job->life != settling.life || job->active != settling.active;
-    if (job->active != settling.active)
-        trim(job);
-    job->life = settling.life;
-    job->active = settling.active;
+    struct derived derived;
+    derived_init(&derived, job);
+    bool is_changed = job->life != derived.life || job->active != derived.active;
+    if (job->active != derived.active)
+        cache_evict(job);
+    job->life = derived.life;
+    job->active = derived.active;
     job->open_pause_count = 0;
     job->conflict_count = 0;
     for (struct table_record *record = job->records; record; record = record->next) {
-        is_changed |= table_record_set_live(record, should_live(&settling, record), live);
+        is_changed |= table_record_set_live(record, should_be_live(&derived, record), live);
         if (record->is_live && record->kind == TABLE_RECORD_PAUSE)
             job->open_pause_count++;
         if (record->is_live && record->kind == TABLE_RECORD_DEFINITION && record != job->active)
             job->conflict_count++;
     }
-    free(settling.lifted);
+    free(derived.lifted);
     return is_changed;
 }
 
@@ -263,7 +264,7 @@ struct table_record *table_job_find_surplus(const struct table_job *job)
     return count > TABLE_JOB_OLD_DEFINITION_COUNT_MAX ? lowest : NULL;
 }
 
-// --- asking ------------------------------------------------------------------
+// --- queries -----------------------------------------------------------------
 
 bool table_job_is_paused(const struct table_job *job, int64_t wall_ms)
 {

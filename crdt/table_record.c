@@ -7,98 +7,99 @@
 #include <string.h>
 
 #define DAY_MS             (24LL * 3600 * 1000)
-#define RESUME_REMEMBER_MS (400 * DAY_MS) // an older pause may then come back, which only stops a job
+#define RESUME_REMEMBER_MS (400 * DAY_MS) // after this a lifted pause could reappear, which only stops a job
 
-// The versions that the author of a definition says to have seen: the one edited, and losers of a conflict.
+// Collects the versions that a definition's author had seen: the edited version and the conflicts it
+// resolves.
 static int read_seen(const struct definition *definition, struct arena *arena,
-                     struct table_record_reading *reading)
+                     struct table_record_fields *fields)
 {
     struct hash *seen;
     if (hash_is_zero(&definition->edited_from))
         return 0;
-    seen = arena_take(arena, definition->settle_count + 1, sizeof *seen);
+    seen = arena_alloc(arena, definition->settle_count + 1, sizeof *seen);
     if (!seen)
         return TABLE_RECORD_MALFORMED;
     seen[0] = definition->edited_from;
     if (definition->settle_count)
         memcpy(seen + 1, definition->settles, definition->settle_count * sizeof *seen);
-    reading->lifts = seen;
-    reading->lift_count = definition->settle_count + 1;
+    fields->lifts = seen;
+    fields->lift_count = definition->settle_count + 1;
     return 0;
 }
 
-static int read_definition(struct bytes body, struct arena *arena, struct table_record_reading *reading)
+static int read_definition(struct bytes body, struct arena *arena, struct table_record_fields *fields)
 {
     struct definition definition;
     if (definition_decode(body, arena, &definition) != 0)
         return TABLE_RECORD_MALFORMED;
-    reading->kind = TABLE_RECORD_DEFINITION;
-    memcpy(reading->namespace_name, definition.namespace_name, NAME_ROOM);
-    memcpy(reading->name, definition.name, NAME_ROOM);
-    memcpy(reading->user, definition.user, NAME_ROOM);
-    reading->life = definition.life;
-    reading->version = definition.version;
-    reading->stamp = definition.stamp;
-    reading->authority_number = definition.authority_number;
-    return read_seen(&definition, arena, reading);
+    fields->kind = TABLE_RECORD_DEFINITION;
+    memcpy(fields->namespace_name, definition.namespace_name, NAME_ROOM);
+    memcpy(fields->name, definition.name, NAME_ROOM);
+    memcpy(fields->user, definition.user, NAME_ROOM);
+    fields->life = definition.life;
+    fields->version = definition.version;
+    fields->stamp = definition.stamp;
+    fields->authority_number = definition.authority_number;
+    return read_seen(&definition, arena, fields);
 }
 
-static int read_pause(struct bytes body, struct arena *arena, struct table_record_reading *reading)
+static int read_pause(struct bytes body, struct arena *arena, struct table_record_fields *fields)
 {
     struct pause pause;
     if (pause_decode(body, arena, &pause) != 0)
         return TABLE_RECORD_MALFORMED;
-    reading->kind = pause.lift_count ? TABLE_RECORD_RESUME : TABLE_RECORD_PAUSE;
-    memcpy(reading->namespace_name, pause.namespace_name, NAME_ROOM);
-    memcpy(reading->name, pause.name, NAME_ROOM);
-    reading->life = pause.life;
-    reading->stamp = pause.stamp;
-    reading->authority_number = pause.authority_number;
-    reading->until_ms = pause.lift_count ? 0 : pause.until_ms;
-    reading->lifts = pause.lifts;
-    reading->lift_count = pause.lift_count;
+    fields->kind = pause.lift_count ? TABLE_RECORD_RESUME : TABLE_RECORD_PAUSE;
+    memcpy(fields->namespace_name, pause.namespace_name, NAME_ROOM);
+    memcpy(fields->name, pause.name, NAME_ROOM);
+    fields->life = pause.life;
+    fields->stamp = pause.stamp;
+    fields->authority_number = pause.authority_number;
+    fields->until_ms = pause.lift_count ? 0 : pause.until_ms;
+    fields->lifts = pause.lifts;
+    fields->lift_count = pause.lift_count;
     if (pause.lift_count)
-        reading->expires_ms = stamp_wall_ms(pause.stamp) + RESUME_REMEMBER_MS;
+        fields->expires_ms = stamp_wall_ms(pause.stamp) + RESUME_REMEMBER_MS;
     else if (pause.until_ms)
-        reading->expires_ms = pause.until_ms + DAY_MS;
+        fields->expires_ms = pause.until_ms + DAY_MS;
     return 0;
 }
 
-static int read_delete(struct bytes body, struct arena *arena, struct table_record_reading *reading)
+static int read_delete(struct bytes body, struct arena *arena, struct table_record_fields *fields)
 {
     struct removal removal;
     if (removal_decode(body, arena, &removal) != 0)
         return TABLE_RECORD_MALFORMED;
-    reading->kind = TABLE_RECORD_DELETE;
-    memcpy(reading->namespace_name, removal.namespace_name, NAME_ROOM);
-    memcpy(reading->name, removal.name, NAME_ROOM);
-    reading->life = removal.life;
-    reading->stamp = removal.stamp;
-    reading->authority_number = removal.authority_number;
+    fields->kind = TABLE_RECORD_DELETE;
+    memcpy(fields->namespace_name, removal.namespace_name, NAME_ROOM);
+    memcpy(fields->name, removal.name, NAME_ROOM);
+    fields->life = removal.life;
+    fields->stamp = removal.stamp;
+    fields->authority_number = removal.authority_number;
     return 0;
 }
 
-static int read_order(struct bytes body, struct arena *arena, struct table_record_reading *reading)
+static int read_order(struct bytes body, struct arena *arena, struct table_record_fields *fields)
 {
     struct order order;
     if (order_decode(body, arena, &order) != 0)
         return TABLE_RECORD_MALFORMED;
-    reading->kind = TABLE_RECORD_ORDER;
-    memcpy(reading->namespace_name, order.namespace_name, NAME_ROOM);
-    memcpy(reading->name, order.name, NAME_ROOM);
-    memcpy(reading->user, order.user, NAME_ROOM);
-    reading->life = order.life;
-    reading->stamp = order.stamp;
-    reading->authority_number = order.authority_number;
-    reading->until_ms = order.not_after_ms;
-    reading->expires_ms = order.not_after_ms + DAY_MS;
+    fields->kind = TABLE_RECORD_ORDER;
+    memcpy(fields->namespace_name, order.namespace_name, NAME_ROOM);
+    memcpy(fields->name, order.name, NAME_ROOM);
+    memcpy(fields->user, order.user, NAME_ROOM);
+    fields->life = order.life;
+    fields->stamp = order.stamp;
+    fields->authority_number = order.authority_number;
+    fields->until_ms = order.not_after_ms;
+    fields->expires_ms = order.not_after_ms + DAY_MS;
     return 0;
 }
 
 int table_record_read(const struct envelope *envelope, struct arena *arena,
-                      struct table_record_reading *ret_reading)
+                      struct table_record_fields *ret_reading)
 {
-    *ret_reading = (struct table_record_reading){0};
+    *ret_reading = (struct table_record_fields){0};
     switch (envelope->kind) {
     case ENVELOPE_DEFINITION:
         return read_definition(envelope->body, arena, ret_reading);
@@ -113,7 +114,7 @@ int table_record_read(const struct envelope *envelope, struct arena *arena,
     }
 }
 
-struct permission_request table_record_request(const struct table_record_reading *reading)
+struct permission_request table_record_request(const struct table_record_fields *fields)
 {
     static const char *const actions[] = {
         [TABLE_RECORD_DEFINITION] = SCOPE_DEFINE,
@@ -121,36 +122,36 @@ struct permission_request table_record_request(const struct table_record_reading
         [TABLE_RECORD_RESUME] = SCOPE_PAUSE,
         [TABLE_RECORD_DELETE] = SCOPE_DEFINE,
     };
-    if (reading->kind == TABLE_RECORD_ORDER)
-        return permission_order_request(reading->namespace_name, reading->user, reading->stamp,
-                                        reading->authority_number);
+    if (fields->kind == TABLE_RECORD_ORDER)
+        return permission_order_request(fields->namespace_name, fields->user, fields->stamp,
+                                        fields->authority_number);
     return (struct permission_request){
-        .action = actions[reading->kind],
-        .namespace_name = reading->namespace_name,
-        .user = reading->kind == TABLE_RECORD_DEFINITION ? reading->user : NULL,
-        .stamp = reading->stamp,
-        .authority_number = reading->authority_number,
+        .action = actions[fields->kind],
+        .namespace_name = fields->namespace_name,
+        .user = fields->kind == TABLE_RECORD_DEFINITION ? fields->user : NULL,
+        .stamp = fields->stamp,
+        .authority_number = fields->authority_number,
     };
 }
 
-struct table_record *table_record_new(const struct record_id *id, const struct table_record_reading *reading,
+struct table_record *table_record_new(const struct record_id *id, const struct table_record_fields *fields,
                                       struct bytes envelope)
 {
     assert(envelope.size <= LIMIT_RECORD_SIZE_MAX);
     struct table_record *record = base_alloc(1, sizeof *record + envelope.size);
     record->id = *id;
-    record->stamp = reading->stamp;
-    record->life = reading->life;
-    record->version = reading->version;
-    record->authority_number = reading->authority_number;
-    record->until_ms = reading->until_ms;
-    record->expires_ms = reading->expires_ms;
-    record->kind = (uint8_t)reading->kind;
+    record->stamp = fields->stamp;
+    record->life = fields->life;
+    record->version = fields->version;
+    record->authority_number = fields->authority_number;
+    record->until_ms = fields->until_ms;
+    record->expires_ms = fields->expires_ms;
+    record->kind = (uint8_t)fields->kind;
     record->size = (uint32_t)envelope.size;
     memcpy(record->envelope, envelope.data, envelope.size);
-    if (reading->lift_count) {
-        record->lifts = base_copy(reading->lifts, reading->lift_count * sizeof *reading->lifts);
-        record->lift_count = (uint32_t)reading->lift_count;
+    if (fields->lift_count) {
+        record->lifts = base_copy(fields->lifts, fields->lift_count * sizeof *fields->lifts);
+        record->lift_count = (uint32_t)fields->lift_count;
     }
     return record;
 }
@@ -171,7 +172,7 @@ struct envelope table_record_envelope(const struct table_record *record)
 {
     struct envelope envelope;
     int outcome = envelope_parse(table_record_bytes(record), &envelope);
-    assert(outcome == 0); // it was parsed before it became a record
+    assert(outcome == 0); // the envelope was parsed when the record was added
     return envelope;
 }
 

@@ -1,7 +1,7 @@
-// table_record.h - one signed record of the table: a definition, pause, resume, delete or order.
+// table_record.h - a signed record of the job table: a definition, pause, resume, delete or run request.
 //
-// Kept byte for byte beside the few fields merging needs; the rest is decoded when somebody asks. Small
-// on purpose: a fleet may have 100,000 of them on a device with 64 MB.
+// Holds the original bytes and the few fields that merging needs; the rest is decoded on demand. The struct
+// is small because a device with 64 MB may hold 100,000 records.
 #ifndef CRDT_TABLE_RECORD_H
 #define CRDT_TABLE_RECORD_H
 
@@ -20,31 +20,31 @@ enum table_record_kind {
 };
 
 struct table_record {
-    struct tree_node by_id; // first, so that the node is the record
+    struct tree_node by_id; // must be the first member
     struct record_id id;
     uint64_t stamp;
     uint64_t life;
-    uint64_t version; // definition; 0 otherwise
+    uint64_t version; // version of a definition; 0 for other kinds
     uint64_t authority_number;
-    int64_t until_ms;   // pause: when it ends by itself; order: the last moment it may run; 0: never
-    int64_t expires_ms; // when everybody forgets it (table_prune); 0: never
+    int64_t until_ms;   // end of a pause, or latest start of a run request; 0 if unlimited
+    int64_t expires_ms; // wall time at which table_prune drops the record, or 0 for never
     struct table_job *job;
-    struct table_record *next; // of its job
-    struct hash *lifts;        // owned; resume: pauses; definition: versions its author saw
+    struct table_record *next; // next record of the same job
+    struct hash *lifts;        // owned; pauses lifted by a resume, or versions that a definition's author saw
     uint32_t lift_count;
-    uint32_t size;      // of the envelope
+    uint32_t size;      // size of `envelope` in bytes
     uint8_t kind;       // enum table_record_kind
-    uint8_t permission; // enum permission, at the authority head last checked against
-    bool is_live;       // takes part in the present state, in fingerprint and repair
-    uint8_t envelope[]; // as it came
+    uint8_t permission; // enum permission, as of the last check against the authority log
+    bool is_live;       // contributes to the current state, the fingerprint and anti-entropy
+    uint8_t envelope[]; // the signed bytes as received
 };
 
-// What a body says, before it becomes a record. Pointers live as long as body and arena.
-struct table_record_reading {
+// The fields decoded from a record body. Pointers are valid as long as the body and the arena.
+struct table_record_fields {
     enum table_record_kind kind;
     char namespace_name[NAME_ROOM];
-    char name[NAME_ROOM]; // of the job; of the event for an order to emit one
-    char user[NAME_ROOM]; // definition, or order that changes the command; "" otherwise
+    char name[NAME_ROOM]; // job name, or event name for a request that emits an event
+    char user[NAME_ROOM]; // Unix user of a definition or of a command override; else ""
     uint64_t life;
     uint64_t version;
     uint64_t stamp;
@@ -60,32 +60,31 @@ enum {
     TABLE_RECORD_WRONG_KIND,
 };
 
-// The envelope must have been verified, now or before it was stored.
+// Decodes the body of an envelope whose signature has already been verified.
 int table_record_read(const struct envelope *envelope, struct arena *arena,
-                      struct table_record_reading *ret_reading) WARN_UNUSED;
-// What its signer must be allowed to do. Points into the reading.
-struct permission_request table_record_request(const struct table_record_reading *reading);
+                      struct table_record_fields *ret_reading) WARN_UNUSED;
+// Returns the permissions that the record's signer needs. The result points into `fields`.
+struct permission_request table_record_request(const struct table_record_fields *fields);
 
-struct table_record *table_record_new(const struct record_id *id, const struct table_record_reading *reading,
+struct table_record *table_record_new(const struct record_id *id, const struct table_record_fields *fields,
                                       struct bytes envelope);
 void table_record_free(struct table_record *record);
 struct bytes table_record_bytes(const struct table_record *record);
-struct envelope table_record_envelope(const struct table_record *record); // points into the record
+struct envelope table_record_envelope(const struct table_record *record); // the result points into the record
 struct node_id table_record_signer(const struct table_record *record);
 
-// Decode a definition, a pause or resume, or an order that is in the table. Pointers live as long as the
-// arena.
+// These decode the full body of a stored record. Pointers in the result are valid as long as the arena.
 void table_record_definition(const struct table_record *record, struct arena *arena, struct definition *ret);
 void table_record_pause(const struct table_record *record, struct arena *arena, struct pause *ret);
 void table_record_order(const struct table_record *record, struct arena *arena, struct order *ret);
 
-// Keeps `live`, the fingerprint of all live records, in step. True when it was otherwise before.
+// Sets the record's live flag and updates `live`, the table's fingerprint. Returns true if the flag changed.
 bool table_record_set_live(struct table_record *record, bool is_live, struct fingerprint *live);
-// Whether it takes part in merging.
+// Returns true if the record is accepted and so takes part in merging.
 bool table_record_counts(const struct table_record *record);
-// Whether its signer may still make something run.
+// Returns true if the record may not start runs because its signer has lost permission.
 bool table_record_is_denied(const struct table_record *record);
-// Highest (life, version, stamp, id) first.
+// Compares two records in descending order of (incarnation, version, stamp, id).
 int table_record_order_of(const struct table_record *a, const struct table_record *b);
 
 #endif

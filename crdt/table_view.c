@@ -1,4 +1,4 @@
-// table_view.c - looking at the table: walks, the live list, the digest, the texts.
+// table_view.c - job table queries: lookup, iteration, anti-entropy view, digest and outcome texts.
 #include "crdt/table.h"
 
 #include <stdlib.h>
@@ -68,7 +68,7 @@ struct hash table_fingerprint(const struct table *table)
     return fingerprint_hash(&table->live);
 }
 
-static void list_anew(struct table *table)
+static void rebuild_listed(struct table *table)
 {
     free(table->listed);
     table->listed_capacity = (size_t)table->live.count + 1;
@@ -81,7 +81,8 @@ static void list_anew(struct table *table)
     table->listed_sum = table->live;
 }
 
-// What came is mostly the newest, and stays where it is.
+// Sorts the newly appended items and merges them in from the end. They are usually the newest, so few items
+// move.
 static void sort_listed(struct table *table)
 {
     struct reconcile_item *items = table->listed;
@@ -90,17 +91,17 @@ static void sort_listed(struct table *table)
     table->sorted_count = table->listed_count;
     if (!old || !count)
         return;
-    AUTO_FREE struct reconcile_item *came = base_copy(items + old, count * sizeof *items);
+    AUTO_FREE struct reconcile_item *added = base_copy(items + old, count * sizeof *items);
     for (size_t at = old + count; count;) {
-        bool is_old_later = old && reconcile_item_compare(&items[old - 1], &came[count - 1]) > 0;
-        items[--at] = is_old_later ? items[--old] : came[--count];
+        bool is_old_later = old && reconcile_item_compare(&items[old - 1], &added[count - 1]) > 0;
+        items[--at] = is_old_later ? items[--old] : added[--count];
     }
 }
 
 struct reconcile_view table_live(struct table *table)
 {
     if (!table->listed || memcmp(&table->listed_sum, &table->live, sizeof table->live) != 0)
-        list_anew(table);
+        rebuild_listed(table);
     assert(table->listed_count == table->live.count);
     sort_listed(table);
     return (struct reconcile_view){table->listed, table->listed_count};
@@ -148,20 +149,20 @@ const char *table_outcome_text(int outcome)
 {
     static const char *const TEXTS[] = {
         [0] = "added",
-        [TABLE_KNOWN] = "known already",
-        [TABLE_SUPERSEDED] = "kept, but something newer stands",
-        [TABLE_SIGNER_UNKNOWN] = "signer unknown here",
+        [TABLE_KNOWN] = "already known",
+        [TABLE_SUPERSEDED] = "stored, but superseded by a newer record",
+        [TABLE_SIGNER_UNKNOWN] = "unknown signer",
         [TABLE_LOG_BEHIND] = "signed under a newer authority log than ours",
         [TABLE_OUT_OF_SCOPE] = "not in the signer's scope",
         [TABLE_VOID] = "its signer is revoked",
-        [TABLE_FORGED] = "the signature does not hold",
-        [TABLE_WRONG_KIND] = "not a record of the table",
-        [TABLE_EXPIRED] = "its time has passed",
+        [TABLE_FORGED] = "invalid signature",
+        [TABLE_WRONG_KIND] = "not a job table record",
+        [TABLE_EXPIRED] = "the record has expired",
         [TABLE_FULL] = "the table is full",
-        [TABLE_AHEAD] = "its stamp is more than a minute ahead of this node's clock",
+        [TABLE_AHEAD] = "the timestamp is more than a minute ahead of this node's clock",
         [TABLE_NO_JOB] = "there is no such job",
         [TABLE_STALE] = "the job was changed in the meantime",
         [TABLE_TOO_MANY_PAUSES] = "too many pauses are open",
     };
-    return TEXT_AT(TEXTS, outcome, "not well formed");
+    return TEXT_AT(TEXTS, outcome, "malformed record");
 }

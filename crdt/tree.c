@@ -1,10 +1,10 @@
 #include "crdt/tree.h"
 
 enum {
-    TREE_HEIGHT_MAX = 64, // 1.44 log2(n): more than memory can hold
+    TREE_HEIGHT_MAX = 64, // AVL height is at most 1.44 log2(n), so this is never reached
 };
 
-// The links that lead from the root to a place in the tree, the root's own first.
+// The links from the root down to a position in the tree.
 struct path {
     struct tree_node **links[TREE_HEIGHT_MAX];
     size_t count;
@@ -54,56 +54,56 @@ static int height_of(const struct tree_node *node)
     return node ? node->height : 0;
 }
 
-static void measure(struct tree_node *node)
+static void update_height(struct tree_node *node)
 {
     node->height = 1 + MAX_OF(height_of(node->left), height_of(node->right));
 }
 
-static struct tree_node *turn_right(struct tree_node *node)
+static struct tree_node *rotate_right(struct tree_node *node)
 {
     struct tree_node *top = node->left;
     node->left = top->right;
     top->right = node;
-    measure(node);
-    measure(top);
+    update_height(node);
+    update_height(top);
     return top;
 }
 
-static struct tree_node *turn_left(struct tree_node *node)
+static struct tree_node *rotate_left(struct tree_node *node)
 {
     struct tree_node *top = node->right;
     node->right = top->left;
     top->left = node;
-    measure(node);
-    measure(top);
+    update_height(node);
+    update_height(top);
     return top;
 }
 
-static struct tree_node *balanced(struct tree_node *node)
+static struct tree_node *rebalance(struct tree_node *node)
 {
     int lean = height_of(node->left) - height_of(node->right);
     if (lean > 1) {
         if (height_of(node->left->left) < height_of(node->left->right))
-            node->left = turn_left(node->left);
-        return turn_right(node);
+            node->left = rotate_left(node->left);
+        return rotate_right(node);
     }
     if (lean < -1) {
         if (height_of(node->right->right) < height_of(node->right->left))
-            node->right = turn_right(node->right);
-        return turn_left(node);
+            node->right = rotate_right(node->right);
+        return rotate_left(node);
     }
-    measure(node);
+    update_height(node);
     return node;
 }
 
-// What hangs at the last link is right already. Above a subtree that is as high as before nothing changes,
-// and each node that is looked at may be a miss of the cache.
+// Rebalances the ancestors of the last link, bottom up. Stops at the first subtree whose height is unchanged,
+// to avoid needless cache misses.
 static void balance_path(struct path *path)
 {
     for (size_t at = path->count - 1; at-- > 0;) {
         struct tree_node **link = path->links[at];
         int height = (*link)->height;
-        *link = balanced(*link);
+        *link = rebalance(*link);
         if ((*link)->height == height)
             return;
     }
@@ -115,7 +115,7 @@ static void path_add(struct path *path, struct tree_node **link)
     path->links[path->count++] = link;
 }
 
-// Leads to the node with the key, or to the empty link where it would hang.
+// Records the path to the node with `key`, or to the empty link where it would be inserted.
 static void path_to(struct tree *tree, const void *key, struct path *path)
 {
     struct tree_node **link = &tree->root;
@@ -146,33 +146,33 @@ void *tree_remove(struct tree *tree, const void *key)
 {
     struct path path;
     path_to(tree, key, &path);
-    struct tree_node **link = path.links[path.count - 1], *gone = *link;
-    if (!gone)
+    struct tree_node **link = path.links[path.count - 1], *removed = *link;
+    if (!removed)
         return NULL;
-    if (gone->left && gone->right) { // its follower takes its place
+    if (removed->left && removed->right) { // replace the node with its in-order successor
         size_t place = path.count;
-        struct tree_node **next = &gone->right;
+        struct tree_node **next = &removed->right;
         path_add(&path, next);
         while ((*next)->left) {
             next = &(*next)->left;
             path_add(&path, next);
         }
-        struct tree_node *follower = *next;
-        *next = follower->right;
-        follower->left = gone->left;
-        follower->right = gone->right;
-        follower->height = gone->height;
-        *link = follower;
-        path.links[place] = &follower->right; // was gone's own link
+        struct tree_node *successor = *next;
+        *next = successor->right;
+        successor->left = removed->left;
+        successor->right = removed->right;
+        successor->height = removed->height;
+        *link = successor;
+        path.links[place] = &successor->right; // this link pointed into the removed node
     } else {
-        *link = gone->left ? gone->left : gone->right;
+        *link = removed->left ? removed->left : removed->right;
     }
     tree->count--;
     balance_path(&path);
-    return gone;
+    return removed;
 }
 
-void *tree_take_any(struct tree *tree)
+void *tree_pop_any(struct tree *tree)
 {
     struct tree_node **link = &tree->root;
     while (*link && ((*link)->left || (*link)->right))

@@ -1,9 +1,9 @@
-// tree.h - an ordered set of things that embed a tree_node: find, walk in order, add, remove.
+// tree.h - an intrusive AVL tree (ordered set).
 //
-// A balanced binary tree without parent links: three words per thing, and a walk is a search for the
-// next key, so a walk survives changes between its steps. Order comes from the caller's comparison
-// alone, never from addresses, so every replica walks alike. The tree owns nothing.
-// What is found or removed is the address of the node: where that is its first member, the thing itself.
+// Nodes have no parent links and take three words. Iteration searches for the next key, so the tree may
+// change between steps. Order depends only on the comparator, never on addresses, so all replicas iterate
+// alike. The tree owns no memory. Functions return the address of the tree_node, which is that of the
+// containing struct if the node is its first member.
 // Source: Adelson-Velsky & Landis 1962.
 #ifndef CRDT_TREE_H
 #define CRDT_TREE_H
@@ -16,7 +16,7 @@ struct tree_node {
     int height;
 };
 
-// <0: the node sorts before the key; 0: it has the key; >0: after it.
+// Returns <0, 0 or >0 if `node` sorts before, equal to or after `key`.
 typedef int tree_compare(const struct tree_node *node, const void *key);
 
 struct tree {
@@ -29,14 +29,14 @@ void tree_init(struct tree *tree, tree_compare *compare);
 
 void *tree_find(const struct tree *tree, const void *key);
 void *tree_find_first(const struct tree *tree);
-// The first whose key is above `key`, which need not be in the tree.
+// Returns the first node with a key greater than `key`, which need not be in the tree.
 void *tree_find_after(const struct tree *tree, const void *key);
 
-// The key must not be in the tree.
+// Inserts `node`. Its key must not already be in the tree.
 void tree_add(struct tree *tree, struct tree_node *node, const void *key);
-// Returns what was removed, or NULL.
+// Removes and returns the node with this key, or returns NULL.
 void *tree_remove(struct tree *tree, const void *key);
-// Takes out any one node, cheaply; NULL when empty. For emptying a tree before its memory goes.
-void *tree_take_any(struct tree *tree);
+// Removes and returns any leaf without rebalancing, or NULL if the tree is empty. Use only to destroy a tree.
+void *tree_pop_any(struct tree *tree);
 
 #endif

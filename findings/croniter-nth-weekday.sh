@@ -1,9 +1,10 @@
 #!/bin/bash
-# croniter: a day of the month beside a weekday means either, but beside a numbered weekday it means both.
+# croniter combines day-of-month and weekday with OR, but with AND if the weekday is numbered (MON#2).
 #
-# `0 0 13 * MON` is due on each 13th and on each Monday, as crontab(5) has it. One would expect `0 0 13 * MON#2`
-# on each 13th and each second Monday. It is due only when the second Monday is a 13th: twice in 2026.
-# Needs python3-venv and the network; everything goes into a temporary folder.
+# `0 0 13 * MON` fires on every 13th and on every Monday, as crontab(5) specifies. `0 0 13 * MON#2` should likewise fire
+# on every 13th and every second Monday, but fires only when the second Monday is a 13th: twice in 2026.
+#
+# Needs python3-venv and network access. Writes only to a temporary directory.
 set -euo pipefail
 folder=$(mktemp -d)
 trap 'rm -rf "$folder"' EXIT

@@ -1,14 +1,15 @@
 #!/bin/bash
-# GLib: winter in Dublin is two hours ahead of UTC from 2038 on; it is not ahead at all.
+# From 2038 on, GLib gives Dublin a winter offset of UTC+2. The correct offset is UTC+0.
 #
-# Irish law calls summer time the standard and winter an exception of minus one hour, and the time zone data say
-# so in the rule for all years behind their table, which ends in 2037. GLib applies that hour in the wrong
-# direction, in winter only. London, with the same clocks and the exception in summer, is right.
-# Needs Debian 12, python3 and the network; the package is unpacked in a temporary folder.
+# Irish law defines summer time as standard time and winter time as a negative DST of one hour. The tz database encodes
+# this in the rule for years after its transition table, which ends in 2037. GLib applies that hour with the wrong sign,
+# in winter only. London, which has the same offsets but ordinary DST, is handled correctly.
+#
+# Needs Debian 12, python3 and network access. The package is unpacked into a temporary directory.
 set -euo pipefail
 version=2.74.6-2+deb12u9
 folder=$(mktemp -d)
-chmod 755 "$folder" # apt downloads as a user of its own
+chmod 755 "$folder" # apt downloads as an unprivileged user
 trap 'rm -rf "$folder"' EXIT
 cd "$folder"
 apt-get download -qq "libglib2.0-0=$version"

@@ -12,7 +12,8 @@ int claims_compare(uint64_t generation, uint64_t incarnation, const struct membe
     return (incarnation > node->incarnation) - (incarnation < node->incarnation);
 }
 
-// Unknown members count from zero; a new generation starts its incarnations anew.
+// Returns true if the version is too far ahead. Unknown members and the incarnations of a new generation
+// count from zero.
 static bool is_leap(uint64_t generation, uint64_t incarnation, const struct members_node *node)
 {
     uint64_t known_generation = node ? node->generation : 0;
@@ -27,8 +28,8 @@ static struct bytes body_of(struct bytes envelope)
     return envelope_parse(envelope, &parsed) == 0 ? parsed.body : envelope;
 }
 
-static void keep_record(struct members_node *node, struct bytes envelope, uint64_t generation,
-                        uint64_t incarnation)
+static void store_record(struct members_node *node, struct bytes envelope, uint64_t generation,
+                         uint64_t incarnation)
 {
     struct envelope before;
     if (envelope_parse(buffer_view(&node->record), &before) == 0)
@@ -42,8 +43,9 @@ static void keep_record(struct members_node *node, struct bytes envelope, uint64
     members_drop_accusations(node);
 }
 
-// Where it was reached counts as long as its addresses are those of then; new ones count once they answered.
-static void keep_addresses(struct members_node *node, const struct member_alive *alive)
+// Stores the member's advertised addresses. If they changed and do not include the last working address, that
+// address is forgotten.
+static void store_addresses(struct members_node *node, const struct member_alive *alive)
 {
     bool has_left = false, is_equal = node->address_count == alive->address_count;
     for (size_t i = 0; i < node->address_count; i++) {
@@ -59,52 +61,52 @@ static void keep_addresses(struct members_node *node, const struct member_alive 
     node->address_count = alive->address_count;
 }
 
-static void keep_capacity(struct members_node *node, const struct resources *capacity)
+static void store_capacity(struct members_node *node, const struct resources *capacity)
 {
     size_t size = capacity->count * sizeof *capacity->items;
     free((void *)(uintptr_t)node->capacity.items);
     node->capacity = (struct resources){size ? base_copy(capacity->items, size) : NULL, capacity->count};
 }
 
-// A process that trusts its clock again, or has found a time source, has had it set, and one that has just
-// begun may have: what was measured before says nothing any more, nor does an answer that is on its way.
+// Discards the clock offset measurements, including pings in flight, if the member's clock may have been set:
+// the member restarted, trusts its clock again or found a time source.
 static void forget_clock(struct members_node *node, const struct member_alive *alive, uint64_t now_ms)
 {
     bool is_better =
-        (alive->clock_trusted && !node->clock_trusted) || (alive->clock_kept && !node->clock_kept);
+        (alive->clock_trusted && !node->clock_trusted) || (alive->clock_synced && !node->clock_kept);
     if (node->generation == alive->generation && !is_better)
         return;
     node->clock = (struct clock_offset){0};
     node->clock_since_ms = now_ms;
 }
 
-static void take_alive(struct members *members, struct members_node *node, const struct claims_claim *claim,
-                       const struct member_alive *alive, uint64_t now_ms)
+static void apply_alive(struct members *members, struct members_node *node, const struct claims_claim *claim,
+                        const struct member_alive *alive, uint64_t now_ms)
 {
     forget_clock(node, alive, now_ms);
-    keep_record(node, claim->envelope, alive->generation, alive->incarnation);
-    keep_addresses(node, alive);
+    store_record(node, claim->envelope, alive->generation, alive->incarnation);
+    store_addresses(node, alive);
     memcpy(node->instance, alive->instance, sizeof node->instance);
     node->has_instance = true;
     node->probe_interval_ms = alive->probe_interval_ms;
     node->slots = alive->slots;
-    keep_capacity(node, &alive->capacity);
+    store_capacity(node, &alive->capacity);
     node->takes_work = alive->takes_work;
     node->clock_trusted = alive->clock_trusted;
     node->clock_doubted = false;
-    node->clock_kept = alive->clock_kept;
+    node->clock_kept = alive->clock_synced;
     node->clock_error_ms = alive->clock_error_ms;
     node->confined = alive->confined;
     node->storage = alive->storage;
     memcpy(node->version, alive->version, sizeof node->version);
     memcpy(node->zone_data, alive->zone_data, sizeof node->zone_data);
     node->zones = alive->zones;
-    node->copy = alive->copy;
+    node->copy = alive->clone;
     members_touch(members, node);
 }
 
-// 0: newer than what is held.
-static int judge_alive(const struct members_node *node, const struct claims_claim *claim,
+// Returns 0 if the claim is newer than the stored one, else CLAIMS_STALE or CLAIMS_KNOWN.
+static int check_alive(const struct members_node *node, const struct claims_claim *claim,
                        const struct member_alive *alive)
 {
     int order = claims_compare(alive->generation, alive->incarnation, node);
@@ -121,15 +123,15 @@ int claims_add_alive(struct members *members, const struct claims_claim *claim,
     if (is_leap(alive->generation, alive->incarnation, node))
         return CLAIMS_LEAP;
     if (node && node->record.size)
-        outcome = judge_alive(node, claim, alive);
+        outcome = check_alive(node, claim, alive);
     if (outcome)
         return outcome;
     if (!node && !(node = members_add(members, &claim->signer, now_ms)))
         return CLAIMS_FULL;
-    // A process that has just started, or that comes back from the dead, was not heard yet.
+    // A new generation is a new process, with which we have had no direct contact yet.
     if (alive->generation != node->generation && !members_is_self(members, node))
-        members_unhear(members, node, now_ms);
-    take_alive(members, node, claim, alive, now_ms);
+        members_unconfirm(members, node, now_ms);
+    apply_alive(members, node, claim, alive, now_ms);
     members_move(members, node, MEMBERS_ALIVE, now_ms);
     return 0;
 }
@@ -149,7 +151,7 @@ int claims_add_leave(struct members *members, const struct claims_claim *claim,
     }
     if (!node && !(node = members_add(members, &claim->signer, now_ms)))
         return CLAIMS_FULL;
-    keep_record(node, claim->envelope, leave->generation, leave->incarnation);
+    store_record(node, claim->envelope, leave->generation, leave->incarnation);
     members_move(members, node, MEMBERS_LEFT, now_ms);
     return 0;
 }

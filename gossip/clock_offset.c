@@ -5,7 +5,7 @@
 #include "proto/sorted.h"
 
 enum {
-    SET_MS = 50,         // our wall clock moved this much more or less than time passed: it was set
+    SET_MS = 50,         // a larger gap between elapsed wall and monotonic time means the clock was set
     DRIFT_ONE_IN = 5000, // 200 ppm
 };
 

@@ -1,35 +1,35 @@
-// clock_offset.h - how far a peer's wall clock is from ours, and how sure we are.
+// clock_offset.h - estimates the offset of a peer's wall clock, with an error bound (Cristian's algorithm,
+// 1989).
 //
-// A ping and its ack give one sample: the peer's wall clock somewhere between our sending and our
-// receiving, so the middle of the two is off by half the round trip at most (Cristian 1989). The surest
-// sample is kept; it becomes less sure with age, as clocks drift (200 ppm assumed for the two together).
-// A sample that contradicts what is kept replaces it: one of the clocks was set.
+// A ping and its ack give one sample, accurate to half the round-trip time. The most accurate sample is kept,
+// and its uncertainty grows with age at an assumed combined drift of 200 ppm. A sample that contradicts the
+// stored one replaces it, because one of the clocks must have been set.
 #ifndef GOSSIP_CLOCK_OFFSET_H
 #define GOSSIP_CLOCK_OFFSET_H
 
 #include "proto/base.h"
 
 struct clock_offset {
-    int64_t offset_ms; // theirs minus ours
+    int64_t offset_ms; // the peer's clock minus ours
     uint64_t uncertainty_ms;
-    uint64_t at_ms; // when it was measured, monotonic
+    uint64_t at_ms; // monotonic time of the measurement
     bool known;
 };
 
 struct clock_offset_sample {
-    uint64_t sent_ms, received_ms; // monotonic, ours
-    int64_t sent_wall_ms;          // ours, at sending
-    int64_t received_wall_ms;      // ours, at receiving
-    int64_t peer_wall_ms;          // theirs, in between
+    uint64_t sent_ms, received_ms; // local monotonic times of the ping and the ack
+    int64_t sent_wall_ms;          // local wall time when the ping was sent
+    int64_t received_wall_ms;      // local wall time when the ack arrived
+    int64_t peer_wall_ms;          // the peer's wall time, from the ack
 };
 
-// A sample during which our own clock was set is ignored.
+// Adds a sample. The sample is ignored if the local clock was set during the round trip.
 void clock_offset_add(struct clock_offset *offset, const struct clock_offset_sample *sample);
-// Half the width of the interval that holds the true offset, as of now_ms.
+// Returns the error bound (plus or minus) of the offset at now_ms.
 uint64_t clock_offset_uncertainty_ms(const struct clock_offset *offset, uint64_t now_ms);
 
-// The median of the known among `offsets`, of two in the middle the one nearer to `near_ms`; 0 when none is
-// known.
+// Returns the median of the known offsets, or 0 if none is known. For an even count, picks the middle value
+// closer to `near_ms`.
 int64_t clock_offset_median_ms(const struct clock_offset *const *offsets, size_t count, int64_t near_ms);
 
 #endif

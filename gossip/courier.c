@@ -7,15 +7,15 @@
 #include <string.h>
 
 enum {
-    TOLD_MS = 200,    // between two corrections for one member
-    WARNER_COUNT = 8, // of the whole fleet, more or less
+    CORRECTION_MS = 200, // minimum interval between corrections sent to one member
+    WARNER_COUNT = 8,    // approximate number of nodes in the fleet that send a clone warning
 };
 
-struct parcel {
+struct draft {
     struct gossip *gossip;
-    struct courier_stop stop;
+    struct courier_target stop;
     struct packet packet;
-    size_t size_max;     // of the packet; 0: as its receiver can be sent
+    size_t size_max;     // size limit of the packet, or 0 until it is chosen for the receiver
     struct buffer items; // owned
 };
 
@@ -35,252 +35,254 @@ static uint8_t vouch_of(const struct gossip *gossip, const struct node_id *about
     return (uint8_t)(age_ms / COURIER_VOUCH_UNIT_MS);
 }
 
-// Whether somebody lives must not depend on how much there is to tell: an answer is small, and so is a ping
-// that was silent before. Some links lose every large packet and say nothing.
-static size_t choose_size_max(const struct parcel *parcel)
+// Returns the size limit for a packet. Acks and repeated pings are kept small, because some paths silently
+// drop large packets and failure detection must still work there.
+static size_t choose_size_max(const struct draft *draft)
 {
-    const struct members_node *node = members_find(&parcel->gossip->members, &parcel->stop.node);
-    bool is_small = parcel->stop.is_small || parcel->packet.type == PACKET_ACK || (node && node->narrow_ms);
-    return is_small && !parcel->stop.over_stream ? PACKET_SMALL_SIZE_MAX : PACKET_SIZE_MAX;
+    const struct members_node *node = members_find(&draft->gossip->members, &draft->stop.node);
+    bool is_small = draft->stop.is_small || draft->packet.type == PACKET_ACK || (node && node->small_mtu_ms);
+    return is_small && !draft->stop.over_stream ? PACKET_SMALL_SIZE_MAX : PACKET_SIZE_MAX;
 }
 
-static size_t parcel_room(struct parcel *parcel)
+static size_t draft_space(struct draft *draft)
 {
-    if (!parcel->size_max)
-        parcel->size_max = choose_size_max(parcel);
-    return parcel->size_max - PACKET_HEADER_SIZE_MAX - parcel->items.size;
+    if (!draft->size_max)
+        draft->size_max = choose_size_max(draft);
+    return draft->size_max - PACKET_HEADER_SIZE_MAX - draft->items.size;
 }
 
-// A large packet on purpose, to learn whether such arrive.
-static bool is_on_trial(const struct parcel *parcel, const struct members_node *node)
+// Returns true if this ping should be padded to full size to test the path MTU.
+static bool needs_mtu_probe(const struct draft *draft, const struct members_node *node)
 {
     bool is_due =
-        node && (node->is_on_trial || (node->narrow_ms && parcel->gossip->now_ms >= node->narrow_ms));
-    return is_due && !parcel->stop.is_small && !parcel->stop.over_stream;
+        node && (node->is_mtu_test || (node->small_mtu_ms && draft->gossip->now_ms >= node->small_mtu_ms));
+    return is_due && !draft->stop.is_small && !draft->stop.over_stream;
 }
 
-static void parcel_fill(struct parcel *parcel)
+static void draft_pad(struct draft *draft)
 {
-    static const uint8_t nothing[PACKET_SIZE_MAX];
-    size_t room = parcel_room(parcel);
-    if (room > PACKET_ITEM_OVERHEAD_SIZE)
-        packet_add_item(&parcel->items, PACKET_FILLING, bytes_of(nothing, room - PACKET_ITEM_OVERHEAD_SIZE));
+    static const uint8_t zeros[PACKET_SIZE_MAX];
+    size_t space = draft_space(draft);
+    if (space > PACKET_ITEM_OVERHEAD_SIZE)
+        packet_add_item(&draft->items, PACKET_PADDING, bytes_of(zeros, space - PACKET_ITEM_OVERHEAD_SIZE));
 }
 
-// Left out if there is no room for it.
-static void parcel_add(struct parcel *parcel, uint8_t class, struct bytes data)
+// Appends an item, or silently omits it if it does not fit.
+static void draft_add(struct draft *draft, uint8_t class, struct bytes data)
 {
-    if (PACKET_ITEM_OVERHEAD_SIZE + data.size <= parcel_room(parcel))
-        packet_add_item(&parcel->items, class, data);
+    if (PACKET_ITEM_OVERHEAD_SIZE + data.size <= draft_space(draft))
+        packet_add_item(&draft->items, class, data);
 }
 
-static void parcel_add_load(struct parcel *parcel)
+static void draft_add_load(struct draft *draft)
 {
-    if (parcel->gossip->load)
-        parcel_add(parcel, PACKET_FILLING, bytes_of(&parcel->gossip->load, 1));
+    if (draft->gossip->load)
+        draft_add(draft, PACKET_PADDING, bytes_of(&draft->gossip->load, 1));
 }
 
-static void parcel_add_alive(struct parcel *parcel, const struct node_id *about, struct bytes envelope)
+static void draft_add_alive(struct draft *draft, const struct node_id *about, struct bytes envelope)
 {
     CLEANUP(buffer_deinit) struct buffer item = {0};
-    buffer_add_u8(&item, vouch_of(parcel->gossip, about));
+    buffer_add_u8(&item, vouch_of(draft->gossip, about));
     buffer_add(&item, envelope.data, envelope.size);
-    parcel_add(parcel, RUMOR_ALIVE, buffer_view(&item));
+    draft_add(draft, RUMOR_ALIVE, buffer_view(&item));
 }
 
-static void parcel_put(void *context, const struct rumor *rumor)
+static void draft_put(void *context, const struct rumor *rumor)
 {
     struct node_id about;
     memcpy(about.b, rumor->key.b, sizeof about.b);
     if (rumor->class == RUMOR_ALIVE)
-        parcel_add_alive(context, &about, buffer_view(&rumor->data));
+        draft_add_alive(context, &about, buffer_view(&rumor->data));
     else
-        parcel_add(context, rumor->class, buffer_view(&rumor->data));
+        draft_add(context, rumor->class, buffer_view(&rumor->data));
 }
 
-static size_t parcel_add_rumors(struct parcel *parcel, bool is_continued)
+static size_t draft_add_rumors(struct draft *draft, bool is_continued)
 {
-    struct gossip *gossip = parcel->gossip;
+    struct gossip *gossip = draft->gossip;
     struct rumor_plan plan = {
-        .to = parcel->stop.node,
-        .room_bytes = parcel_room(parcel),
+        .to = draft->stop.node,
+        .space_bytes = draft_space(draft),
         .is_continued = is_continued,
         .sends_needed = rumor_sends_needed(members_live_count(&gossip->members)),
     };
-    return rumor_pick(&gossip->rumors, &plan, parcel_put, parcel);
+    return rumor_pick(&gossip->rumors, &plan, draft_put, draft);
 }
 
-static void parcel_send(struct parcel *parcel)
+static void draft_send(struct draft *draft)
 {
     CLEANUP(buffer_deinit) struct buffer wire = {0};
-    parcel->packet.items = buffer_view(&parcel->items);
-    packet_encode(&parcel->packet, &wire);
-    if (parcel->packet.type == PACKET_PING && !parcel->stop.over_stream && wire.size > PACKET_SMALL_SIZE_MAX)
-        probe_note_large(&parcel->gossip->probe, parcel->packet.sequence);
-    outputs_add(&parcel->gossip->outbox, &(struct gossip_output){.kind = GOSSIP_SEND,
-                                                                 .node = parcel->stop.node,
-                                                                 .address = parcel->stop.address,
-                                                                 .over_stream = parcel->stop.over_stream,
-                                                                 .is_elsewhere = parcel->stop.is_elsewhere,
-                                                                 .data = buffer_view(&wire)});
-    buffer_deinit(&parcel->items);
+    draft->packet.items = buffer_view(&draft->items);
+    packet_encode(&draft->packet, &wire);
+    if (draft->packet.type == PACKET_PING && !draft->stop.over_stream && wire.size > PACKET_SMALL_SIZE_MAX)
+        probe_mark_large(&draft->gossip->probe, draft->packet.sequence);
+    outputs_add(&draft->gossip->outbox, &(struct gossip_output){.kind = GOSSIP_SEND,
+                                                                .node = draft->stop.node,
+                                                                .address = draft->stop.address,
+                                                                .over_stream = draft->stop.over_stream,
+                                                                .is_elsewhere = draft->stop.is_elsewhere,
+                                                                .data = buffer_view(&wire)});
+    buffer_deinit(&draft->items);
 }
 
-// News goes only where something of ours was acknowledged, or where somebody we heard vouches for; a
-// stranger's new address gets a ping at most.
-static bool is_tellable(const struct members *members, const struct members_node *node)
+// Returns true if rumors may be sent to the member: it has acknowledged a ping at its address, or a trusted
+// member vouches for it. An unverified address only gets pings.
+static bool accepts_rumors(const struct members *members, const struct members_node *node)
 {
     return members_is_live(node) && !members_is_self(members, node) &&
            (node->reached.ip_size || (node->heard && !node->answered));
 }
 
-// A member we hold to be suspect or dead is told so: if it lives it will refute. Who has proved its key over
-// a stream is no stranger.
-static void parcel_add_news(struct parcel *parcel, const struct members_node *node)
+// Piggybacks rumors, plus any suspicion of the receiver so that it can refute it. A peer authenticated over a
+// stream needs no verified address.
+static void draft_piggyback(struct draft *draft, const struct members_node *node)
 {
     if (node->accusation_count)
-        parcel_add(parcel, RUMOR_SUSPICION, buffer_view(&node->accusations[0].envelope));
-    if (is_tellable(&parcel->gossip->members, node) || (parcel->stop.over_stream && members_is_live(node)))
-        parcel_add_rumors(parcel, false);
+        draft_add(draft, RUMOR_SUSPICION, buffer_view(&node->accusations[0].envelope));
+    if (accepts_rumors(&draft->gossip->members, node) || (draft->stop.over_stream && members_is_live(node)))
+        draft_add_rumors(draft, false);
 }
 
-void courier_ping(struct gossip *gossip, const struct courier_stop *stop, uint32_t sequence)
+void courier_ping(struct gossip *gossip, const struct courier_target *target, uint32_t sequence)
 {
-    const struct members_node *node = members_find(&gossip->members, &stop->node);
+    const struct members_node *node = members_find(&gossip->members, &target->node);
     const struct members_node *self = members_find(&gossip->members, &gossip->members.self);
     struct packet_summary summary = courier_summary(gossip);
-    struct parcel parcel = {.gossip = gossip,
-                            .stop = *stop,
-                            .packet = {.type = PACKET_PING, .sequence = sequence, .summary = summary}};
-    parcel.packet.whole = !node || !node->answered || node->is_behind;
-    parcel.packet.digest = packet_summary_digest(&summary);
-    bool is_trial = is_on_trial(&parcel, node);
-    if (is_trial)
-        parcel.size_max = PACKET_SIZE_MAX;
-    parcel_add_load(&parcel);
-    if (parcel.packet.whole && self->record.size) // it may not know us, or not where we are
-        parcel_add_alive(&parcel, &self->id, buffer_view(&self->record));
+    struct draft draft = {.gossip = gossip,
+                          .stop = *target,
+                          .packet = {.type = PACKET_PING, .sequence = sequence, .summary = summary}};
+    draft.packet.is_full = !node || !node->answered || node->is_behind;
+    draft.packet.digest = packet_summary_digest(&summary);
+    bool is_mtu_probe = needs_mtu_probe(&draft, node);
+    if (is_mtu_probe)
+        draft.size_max = PACKET_SIZE_MAX;
+    draft_add_load(&draft);
+    if (draft.packet.is_full && self->record.size) // the peer may not know this node or its address
+        draft_add_alive(&draft, &self->id, buffer_view(&self->record));
     if (node)
-        parcel_add_news(&parcel, node);
-    if (is_trial)
-        parcel_fill(&parcel);
-    parcel_send(&parcel);
+        draft_piggyback(&draft, node);
+    if (is_mtu_probe)
+        draft_pad(&draft);
+    draft_send(&draft);
 }
 
 static bool is_equal_summary(const struct packet *ping, const struct packet_summary *ours)
 {
     struct packet_fingerprint digest = packet_summary_digest(ours);
-    struct packet_fingerprint theirs = ping->whole ? packet_summary_digest(&ping->summary) : ping->digest;
+    struct packet_fingerprint theirs = ping->is_full ? packet_summary_digest(&ping->summary) : ping->digest;
     return packet_fingerprint_equal(&digest, &theirs);
 }
 
-static bool speaks_from_elsewhere(const struct members_node *node, const struct courier_stop *stop)
+static bool is_unlisted_source(const struct members_node *node, const struct courier_target *target)
 {
-    return !stop->over_stream && !address_is_among(&stop->address, node->addresses, node->address_count);
+    return !target->over_stream && !address_is_among(&target->address, node->addresses, node->address_count);
 }
 
-void courier_ack(struct gossip *gossip, const struct courier_stop *stop, const struct packet *ping)
+void courier_ack(struct gossip *gossip, const struct courier_target *target, const struct packet *ping)
 {
-    const struct members_node *node = members_find(&gossip->members, &stop->node);
+    const struct members_node *node = members_find(&gossip->members, &target->node);
     struct packet_summary summary = courier_summary(gossip);
-    struct parcel parcel = {.gossip = gossip,
-                            .stop = *stop,
-                            .packet = {.type = PACKET_ACK, .sequence = ping->sequence, .summary = summary}};
-    parcel.packet.whole = !is_equal_summary(ping, &summary);
-    parcel.packet.wall_ms = (uint64_t)MAX_OF(gossip->wall_ms, 0) & UINT64_C(0x7fffffffffff);
-    parcel.packet.is_doubted = !members_find(&gossip->members, &gossip->members.self)->clock_trusted;
-    parcel_add_load(&parcel);
-    // Another process with this node's key may ask, whom no news about it reach: it hears them here.
-    bool is_told = node && node->record.size && parcel.packet.whole;
-    if (is_told && stop->over_stream)
-        parcel_add_alive(&parcel, &node->id, buffer_view(&node->record));
+    struct draft draft = {.gossip = gossip,
+                          .stop = *target,
+                          .packet = {.type = PACKET_ACK, .sequence = ping->sequence, .summary = summary}};
+    draft.packet.is_full = !is_equal_summary(ping, &summary);
+    draft.packet.wall_ms = (uint64_t)MAX_OF(gossip->wall_ms, 0) & UINT64_C(0x7fffffffffff);
+    draft.packet.is_doubted = !members_find(&gossip->members, &gossip->members.self)->clock_trusted;
+    draft_add_load(&draft);
+    // The sender may be a clone, which rumors do not reach. Sending it the node's newest claim lets it detect
+    // that.
+    bool sends_claim = node && node->record.size && draft.packet.is_full;
+    if (sends_claim && target->over_stream)
+        draft_add_alive(&draft, &node->id, buffer_view(&node->record));
     if (node)
-        parcel_add_news(&parcel, node);
-    parcel_send(&parcel);
-    if (is_told && speaks_from_elsewhere(node, stop))
-        courier_correct(gossip, &stop->node, node);
+        draft_piggyback(&draft, node);
+    draft_send(&draft);
+    if (sends_claim && is_unlisted_source(node, target))
+        courier_correct(gossip, &target->node, node);
 }
 
-void courier_send(struct gossip *gossip, const struct courier_stop *stop, const struct packet *packet,
+void courier_send(struct gossip *gossip, const struct courier_target *target, const struct packet *packet,
                   struct bytes suspicion)
 {
-    struct parcel parcel = {.gossip = gossip, .stop = *stop, .packet = *packet};
+    struct draft draft = {.gossip = gossip, .stop = *target, .packet = *packet};
     if (suspicion.size)
-        parcel_add(&parcel, RUMOR_SUSPICION, suspicion);
-    parcel_send(&parcel);
+        draft_add(&draft, RUMOR_SUSPICION, suspicion);
+    draft_send(&draft);
 }
 
-static void tell_at(struct gossip *gossip, const struct courier_stop *stop, uint8_t class,
-                    struct bytes envelope)
+static void send_item(struct gossip *gossip, const struct courier_target *target, uint8_t class,
+                      struct bytes envelope)
 {
-    struct parcel parcel = {.gossip = gossip, .stop = *stop, .packet = {.type = PACKET_NEWS}};
+    struct draft draft = {.gossip = gossip, .stop = *target, .packet = {.type = PACKET_NEWS}};
     if (class == RUMOR_ALIVE) {
         struct envelope parsed;
         if (envelope_parse(envelope, &parsed) != 0)
             return;
-        parcel_add_alive(&parcel, &parsed.signer, envelope);
+        draft_add_alive(&draft, &parsed.signer, envelope);
     } else {
-        parcel_add(&parcel, class, envelope);
+        draft_add(&draft, class, envelope);
     }
-    parcel_send(&parcel);
+    draft_send(&draft);
 }
 
-void courier_tell(struct gossip *gossip, struct members_node *node, uint8_t class, struct bytes envelope)
+void courier_send_item(struct gossip *gossip, struct members_node *node, uint8_t class, struct bytes envelope)
 {
-    struct courier_stop stop = {.node = node->id};
-    if (members_address(node, &stop.address))
-        tell_at(gossip, &stop, class, envelope);
+    struct courier_target target = {.node = node->id};
+    if (members_address(node, &target.address))
+        send_item(gossip, &target, class, envelope);
 }
 
-// Who is behind in what it says of itself may be another process with the same key: it hears where it spoke.
+// A peer with an outdated claim about itself may be a clone, so the correction goes to the packet's source
+// address.
 void courier_correct(struct gossip *gossip, const struct node_id *to, const struct members_node *about)
 {
     struct members_node *node = members_find(&gossip->members, to);
     if (!node || members_is_self(&gossip->members, node) || !about->record.size ||
-        (node->told_ms && gossip->now_ms < node->told_ms + TOLD_MS))
+        (node->corrected_ms && gossip->now_ms < node->corrected_ms + CORRECTION_MS))
         return;
-    struct courier_stop stop = {.node = node->id, .address = node->source};
+    struct courier_target target = {.node = node->id, .address = node->source};
     bool is_there = node == about && node->source.ip_size;
-    node->told_ms = gossip->now_ms;
-    if (is_there || members_address(node, &stop.address))
-        tell_at(gossip, &stop, about->state == MEMBERS_LEFT ? RUMOR_LEAVE : RUMOR_ALIVE,
-                buffer_view(&about->record));
+    node->corrected_ms = gossip->now_ms;
+    if (is_there || members_address(node, &target.address))
+        send_item(gossip, &target, about->state == MEMBERS_LEFT ? RUMOR_LEAVE : RUMOR_ALIVE,
+                  buffer_view(&about->record));
 }
 
 void courier_warn(struct gossip *gossip, const struct members_node *node, const struct address *before)
 {
-    const struct courier_stop stop = {.node = node->id, .address = *before, .is_elsewhere = true};
+    const struct courier_target target = {.node = node->id, .address = *before, .is_elsewhere = true};
     if (random_below(&gossip->random, members_live_count(&gossip->members)) < WARNER_COUNT)
-        tell_at(gossip, &stop, RUMOR_ALIVE, buffer_view(&node->record));
+        send_item(gossip, &target, RUMOR_ALIVE, buffer_view(&node->record));
 }
 
 void courier_accuse(struct gossip *gossip, const struct node_id *to, const struct members_node *about)
 {
     struct members_node *node = members_find(&gossip->members, to);
     for (size_t i = 0; node && i < about->accusation_count; i++)
-        courier_tell(gossip, node, RUMOR_SUSPICION, buffer_view(&about->accusations[i].envelope));
+        courier_send_item(gossip, node, RUMOR_SUSPICION, buffer_view(&about->accusations[i].envelope));
 }
 
-_Static_assert((int)INTRODUCER_COUNT <= (int)GOSSIP_FAN_OUT, "all of them are told in one round");
+_Static_assert((int)INTRODUCER_COUNT <= (int)GOSSIP_FAN_OUT, "one round must reach all introducers");
 
 static size_t choose_introducers(const struct gossip *gossip, struct members_node *chosen[GOSSIP_FAN_OUT])
 {
     size_t count = 0;
     for (size_t i = 0; i < INTRODUCER_COUNT; i++) {
         struct members_node *node = introducer_at(gossip, i);
-        if (is_tellable(&gossip->members, node) && (!count || chosen[0] != node))
+        if (accepts_rumors(&gossip->members, node) && (!count || chosen[0] != node))
             chosen[count++] = node;
     }
     return count;
 }
 
-// Members chosen at random among those who can be told.
+// Picks up to GOSSIP_FAN_OUT random members that may receive rumors, and returns how many.
 static size_t choose_members(struct gossip *gossip, struct members_node *chosen[GOSSIP_FAN_OUT])
 {
     size_t seen = 0;
     for (size_t i = 0; i < gossip->members.count; i++) {
         struct members_node *node = gossip->members.nodes[i];
-        if (!is_tellable(&gossip->members, node))
+        if (!accepts_rumors(&gossip->members, node))
             continue;
         uint64_t place = random_place(&gossip->random, seen++, GOSSIP_FAN_OUT);
         if (place < GOSSIP_FAN_OUT)
@@ -289,18 +291,17 @@ static size_t choose_members(struct gossip *gossip, struct members_node *chosen[
     return MIN_OF(seen, (size_t)GOSSIP_FAN_OUT);
 }
 
-// True when the last packet was as full as the others: there may be more.
-static bool tell_one(struct gossip *gossip, const struct members_node *node)
+// Sends rumors to one member. Returns true if the packet limit was reached, so more may be waiting.
+static bool send_rumors(struct gossip *gossip, const struct members_node *node)
 {
     for (size_t i = 0; i < COURIER_PACKET_COUNT_MAX; i++) {
-        struct parcel parcel = {
-            .gossip = gossip, .stop = {.node = node->id}, .packet = {.type = PACKET_NEWS}};
-        bool is_known = members_address(node, &parcel.stop.address);
-        if (!is_known || !parcel_add_rumors(&parcel, i > 0)) {
-            buffer_deinit(&parcel.items);
+        struct draft draft = {.gossip = gossip, .stop = {.node = node->id}, .packet = {.type = PACKET_NEWS}};
+        bool is_known = members_address(node, &draft.stop.address);
+        if (!is_known || !draft_add_rumors(&draft, i > 0)) {
+            buffer_deinit(&draft.items);
             return false;
         }
-        parcel_send(&parcel);
+        draft_send(&draft);
     }
     return true;
 }
@@ -312,16 +313,16 @@ bool courier_round(struct gossip *gossip)
     size_t count =
         introducer_left_ms(gossip) ? choose_introducers(gossip, chosen) : choose_members(gossip, chosen);
     for (size_t i = 0; i < count; i++)
-        has_more = tell_one(gossip, chosen[i]) || has_more;
+        has_more = send_rumors(gossip, chosen[i]) || has_more;
     return has_more;
 }
 
 void courier_flood(struct gossip *gossip)
 {
     struct members_node *chosen[GOSSIP_FAN_OUT];
-    if (gossip->untold_count >= COURIER_FLOOD_NEWS)
+    if (gossip->unsent_count >= COURIER_FLOOD_NEWS)
         gossip->flood_rounds = COURIER_FLOOD_ROUNDS;
-    gossip->untold_count = 0;
+    gossip->unsent_count = 0;
     size_t count = gossip->flood_rounds ? choose_members(gossip, chosen) : 0;
     for (size_t i = 0; i < count; i++)
         outputs_add(

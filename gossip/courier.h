@@ -1,4 +1,4 @@
-// courier.h - packs packets: what was asked for, corrections, and as many rumours as fit.
+// courier.h - builds outgoing gossip packets and piggybacks as many rumors as fit.
 #ifndef GOSSIP_COURIER_H
 #define GOSSIP_COURIER_H
 
@@ -7,40 +7,43 @@
 struct gossip;
 
 enum {
-    COURIER_PUSH_MS = 5,          // between two pushes of urgent news
-    COURIER_PACKET_COUNT_MAX = 4, // to one member in one push or round
-    COURIER_FLOOD_ROUNDS = 4,     // after the last flood: who was missed by one is met in the next
-    COURIER_FLOOD_NEWS = 16,      // in one round: the flood goes on
+    COURIER_PUSH_MS = 5,          // minimum interval between pushes of urgent rumors
+    COURIER_PACKET_COUNT_MAX = 4, // packets sent to one member per push or gossip round
+    COURIER_FLOOD_ROUNDS = 4,     // extra sync rounds after a bulk update, to reach members that were missed
+    COURIER_FLOOD_NEWS = 16,      // this many new records in one round prolong the bulk sync
     COURIER_VOUCH_UNIT_MS = 100,
-    COURIER_NOT_VOUCHED = 255, // in the byte before a claim of life
+    COURIER_NOT_VOUCHED = 255, // value of the age byte before an alive claim if the sender has had no contact
 };
 
-struct courier_stop { // where a packet goes
+struct courier_target { // destination of a packet
     struct node_id node;
     struct address address;
-    bool over_stream;  // the address does not matter
-    bool is_elsewhere; // not where the node is now: another process with its key may be there
-    bool is_small;     // the packet must get through wherever any does
+    bool over_stream;  // send over the stream link and ignore `address`
+    bool is_elsewhere; // `address` is not the node's current one; a clone may be listening there
+    bool is_small;     // limit the packet to a size that fits any path MTU
 };
 
 struct packet_summary courier_summary(const struct gossip *gossip);
-void courier_ping(struct gossip *gossip, const struct courier_stop *stop, uint32_t sequence);
-void courier_ack(struct gossip *gossip, const struct courier_stop *stop, const struct packet *ping);
-// ASK, RELAYED or NACK; `suspicion` may be empty.
-void courier_send(struct gossip *gossip, const struct courier_stop *stop, const struct packet *packet,
+void courier_ping(struct gossip *gossip, const struct courier_target *target, uint32_t sequence);
+void courier_ack(struct gossip *gossip, const struct courier_target *target, const struct packet *ping);
+// Sends an ASK, RELAYED or NACK packet. `suspicion` may be empty.
+void courier_send(struct gossip *gossip, const struct courier_target *target, const struct packet *packet,
                   struct bytes suspicion);
-// One item straight to one member, if we know where it is.
-void courier_tell(struct gossip *gossip, struct members_node *node, uint8_t class, struct bytes envelope);
-// The newest claim of `about` (or an accusation of it, which it will refute) to somebody with an older one.
+// Sends one item directly to a member, if its address is known.
+void courier_send_item(struct gossip *gossip, struct members_node *node, uint8_t class,
+                       struct bytes envelope);
+// Sends the newest claim of `about` to a peer that has an older one, or a suspicion for the member to refute.
 void courier_correct(struct gossip *gossip, const struct node_id *to, const struct members_node *about);
-// The newest claim of a member to where it was before: who still lives there learns that it is not alone.
+// Sends a member's newest claim to its previous address, so that a clone still running there detects the
+// duplicate.
 void courier_warn(struct gossip *gossip, const struct members_node *node, const struct address *before);
-// All accusations of a member that is dead here, to somebody for whom it lives.
+// Sends all suspicions of a member that we consider dead to a peer that considers it alive.
 void courier_accuse(struct gossip *gossip, const struct node_id *to, const struct members_node *about);
-// Rumours to members chosen at random. True: there is more than fitted, and somebody to tell it to.
+// Sends queued rumors to random members. Returns true if some did not fit and there are members to send them
+// to.
 bool courier_round(struct gossip *gossip);
-// Thousands of news at once would reach everybody many times over. Instead tables are compared with members
-// chosen at random, who do the same when they have learnt as much: each gets each about once.
+// Spreads a bulk update by anti-entropy with random members, which do the same in turn. Each node then
+// receives each record about once, whereas rumors would deliver it many times.
 void courier_flood(struct gossip *gossip);
 
 #endif

@@ -55,12 +55,12 @@ uint64_t gossip_deadline_ms(const struct gossip *gossip)
     return deadline_ms;
 }
 
-static void note_lateness(struct gossip *gossip, uint64_t now_ms, uint64_t gap_ms)
+static void handle_lateness(struct gossip *gossip, uint64_t now_ms, uint64_t gap_ms)
 {
     uint64_t expected_ms = MAX_OF(gossip_deadline_ms(gossip), gossip->now_ms);
     uint64_t late_ms = MAX_OF(now_ms > expected_ms ? now_ms - expected_ms : 0, gap_ms);
     gossip->now_ms = now_ms;
-    // Whoever slept is no slower for it: others are not waited for as long as that.
+    // The lag is capped, because a long suspension does not mean that the machine is slow.
     probe_lag(&gossip->probe, MIN_OF(late_ms, (uint64_t)GOSSIP_GAP_MS), now_ms);
     if (late_ms > GOSSIP_GAP_MS)
         judge_gap(gossip);
@@ -71,7 +71,7 @@ static void note_lateness(struct gossip *gossip, uint64_t now_ms, uint64_t gap_m
 void gossip_advance(struct gossip *gossip, uint64_t now_ms, int64_t wall_ms, uint64_t gap_ms)
 {
     gossip->wall_ms = wall_ms;
-    note_lateness(gossip, now_ms, gap_ms);
+    handle_lateness(gossip, now_ms, gap_ms);
     judge_tick(gossip);
     relay_tick(gossip);
     mismatch_tick(gossip);
@@ -90,26 +90,28 @@ void gossip_send_failed(struct gossip *gossip, const struct node_id *to)
     probe_send_failed(&gossip->probe, to, gossip->now_ms);
 }
 
-static void retell(struct gossip *gossip, uint8_t class, const struct gossip_record *record, struct hash key)
+static void spread_record(struct gossip *gossip, uint8_t class, const struct gossip_record *record,
+                          struct hash key)
 {
-    const struct rumor_words words = {
+    const struct rumor_input input = {
         .class = class, .key = key, .data = record->envelope, .from = record->from, .urgent = true};
-    rumor_add(&gossip->rumors, &words, gossip->now_ms);
+    rumor_add(&gossip->rumors, &input, gossip->now_ms);
 }
 
-// Somebody holds a claim of ours: an old one (`order` < 0), or one that another process signed with our key.
+// Handles a claim signed with our key that is not our current one: either outdated (`order` < 0) or from a
+// clone.
 static int answer_own_claim(struct gossip *gossip, const struct gossip_record *record, int order)
 {
     if (order < 0) {
         courier_correct(gossip, &record->from, members_find(&gossip->members, &gossip->members.self));
         return CLAIMS_STALE;
     }
-    outputs_add(&gossip->outbox, &(struct gossip_output){.kind = GOSSIP_TWIN, .data = record->envelope});
-    return CLAIMS_TWIN;
+    outputs_add(&gossip->outbox, &(struct gossip_output){.kind = GOSSIP_CLONE, .data = record->envelope});
+    return CLAIMS_CLONE;
 }
 
-static int judge_own_echo(struct gossip *gossip, const struct gossip_record *record,
-                          const struct member_alive *alive)
+static int handle_own_alive(struct gossip *gossip, const struct gossip_record *record,
+                            const struct member_alive *alive)
 {
     struct members_node *self = members_find(&gossip->members, &gossip->members.self);
     int order = claims_compare(alive->generation, alive->incarnation, self);
@@ -122,15 +124,15 @@ static int judge_own_echo(struct gossip *gossip, const struct gossip_record *rec
 static void own_alive_signed(struct gossip *gossip, const struct gossip_record *record)
 {
     gossip->is_signing = false;
-    for (size_t i = 0; i < gossip->teller_count; i++) {
-        struct members_node *node = members_find(&gossip->members, &gossip->tellers[i]);
+    for (size_t i = 0; i < gossip->accuser_count; i++) {
+        struct members_node *node = members_find(&gossip->members, &gossip->accusers[i]);
         if (node)
-            courier_tell(gossip, node, RUMOR_ALIVE, record->envelope);
+            courier_send_item(gossip, node, RUMOR_ALIVE, record->envelope);
     }
-    gossip->teller_count = 0;
+    gossip->accuser_count = 0;
 }
 
-// What a claim that is news to us changes of its member.
+// What is new about an accepted claim: only the version, the process (a restart) or the member itself.
 enum novelty { NOVELTY_VERSION, NOVELTY_PROCESS, NOVELTY_MEMBER };
 
 static enum novelty novelty_of(const struct members_node *node, const struct member_alive *alive)
@@ -140,19 +142,20 @@ static enum novelty novelty_of(const struct members_node *node, const struct mem
     return alive->generation == node->generation ? NOVELTY_VERSION : NOVELTY_PROCESS;
 }
 
-static void alive_taken(struct gossip *gossip, const struct gossip_record *record, enum novelty novelty)
+static void on_alive_accepted(struct gossip *gossip, const struct gossip_record *record, enum novelty novelty)
 {
     struct members_node *node = members_find(&gossip->members, &record->signer);
-    if (novelty != NOVELTY_VERSION && !node_id_is_zero(&record->from)) { // not of what was stored
+    // Records loaded from storage do not count
+    if (novelty != NOVELTY_VERSION && !node_id_is_zero(&record->from)) {
         gossip->begun_count++;
         gossip->begun_ms = gossip->now_ms;
     }
     rumor_remove_suspicions(&gossip->rumors, &node->id);
     bool is_direct = node_id_equal(&record->from, &record->signer);
-    bool is_listed = // others may know of it
-        record->is_repair && !is_direct && (novelty == NOVELTY_MEMBER || introducer_is_rush(gossip));
+    bool is_listed = // other nodes probably have this claim already
+        record->is_repair && !is_direct && (novelty == NOVELTY_MEMBER || introducer_is_startup(gossip));
     if (!is_listed && !introducer_left_ms(gossip))
-        retell(gossip, RUMOR_ALIVE, record, rumor_key(&node->id, NULL));
+        spread_record(gossip, RUMOR_ALIVE, record, rumor_key(&node->id, NULL));
     if (members_is_self(&gossip->members, node)) {
         own_alive_signed(gossip, record);
         return;
@@ -160,17 +163,17 @@ static void alive_taken(struct gossip *gossip, const struct gossip_record *recor
     if (novelty == NOVELTY_MEMBER)
         probe_insert(&gossip->probe, &node->id);
     if (novelty == NOVELTY_PROCESS)
-        probe_cancel(&gossip->probe, &node->id); // what is under way asks the one before
-    judge_review(gossip, node);
+        probe_cancel(&gossip->probe, &node->id); // a pending probe is addressed to the previous process
+    judge_reset_timer(gossip, node);
     if (is_direct)
-        judge_spoke(gossip, node);
-    if (node->answered && !node->reached.ip_size) // it has moved
+        judge_on_packet(gossip, node);
+    if (node->answered && !node->reached.ip_size) // the member's address has changed
         judge_check(gossip, node, NULL);
 }
 
-// Where the process was that this claim replaces; ip_size 0: nowhere else. It may still be there: two with
-// one key answer each other faster than anybody hears them.
-static struct address former_place(const struct members_node *node, const struct member_alive *alive)
+// Returns the address of the process that this claim replaces, or an empty address if there is no other. That
+// process may be a clone that is still running there.
+static struct address former_address(const struct members_node *node, const struct member_alive *alive)
 {
     if (!node || alive->generation == node->generation)
         return (struct address){0};
@@ -180,15 +183,16 @@ static struct address former_place(const struct members_node *node, const struct
     return stays ? (struct address){0} : node->addresses[0];
 }
 
-// What the teller adds to a claim that is held here.
-static void hear_teller(struct gossip *gossip, struct members_node *node, const struct gossip_record *record)
+// Applies the sender's liveness report that accompanies a stored claim.
+static void apply_sender_info(struct gossip *gossip, struct members_node *node,
+                              const struct gossip_record *record)
 {
     bool is_listed = record->is_repair && !node_id_is_zero(&record->from);
     if (is_listed)
         introducer_listed(gossip, &record->from);
     if (record->vouched_ms != GOSSIP_NOT_VOUCHED)
         judge_vouched(gossip, node, &record->from, record->vouched_ms);
-    if (is_listed && node->state == MEMBERS_DEAD) // for the teller it lives; its turn may be minutes away
+    if (is_listed && node->state == MEMBERS_DEAD) // the sender considers it alive, so probe it now
         judge_check(gossip, node, NULL);
 }
 
@@ -197,38 +201,38 @@ int gossip_add_alive(struct gossip *gossip, const struct gossip_record *record,
 {
     bool is_own = node_id_equal(&record->signer, &gossip->members.self);
     if (is_own && !node_id_is_zero(&record->from))
-        return judge_own_echo(gossip, record, alive);
+        return handle_own_alive(gossip, record, alive);
     struct members_node *node = members_find(&gossip->members, &record->signer);
     enum novelty novelty = novelty_of(node, alive);
     struct claims_claim claim = {record->signer, record->envelope};
-    struct address before = former_place(node, alive);
+    struct address before = former_address(node, alive);
     int outcome = claims_add_alive(&gossip->members, &claim, alive, gossip->now_ms);
     node = members_find(&gossip->members, &record->signer);
     if (outcome == 0 && before.ip_size && !node->reached.ip_size)
         courier_warn(gossip, node, &before);
     if (outcome == 0)
-        alive_taken(gossip, record, novelty);
+        on_alive_accepted(gossip, record, novelty);
     else if (outcome == CLAIMS_STALE && (!record->is_repair || node_id_equal(&record->from, &record->signer)))
-        courier_correct(gossip, &record->from, node); // who tells of all members is told of all
+        courier_correct(gossip, &record->from, node); // a full member list is answered by sync instead
     if (outcome == CLAIMS_KNOWN && record->is_repair)
-        courier_accuse(gossip, &record->from, node); // it missed what we hold against this member
+        courier_accuse(gossip, &record->from, node); // the sender missed the suspicions of this member
     if (node && (outcome == 0 || outcome == CLAIMS_KNOWN))
-        hear_teller(gossip, node, record);
+        apply_sender_info(gossip, node, record);
     return outcome;
 }
 
-bool gossip_holds(struct gossip *gossip, const struct gossip_record *record)
+bool gossip_has_record(struct gossip *gossip, const struct gossip_record *record)
 {
     struct members_node *node = members_find(&gossip->members, &record->signer);
     if (!node || node->accusation_count || !bytes_equal(buffer_view(&node->record), record->envelope))
         return false;
-    hear_teller(gossip, node, record);
+    apply_sender_info(gossip, node, record);
     return true;
 }
 
-// This node has left before, or a copy of it has, and is here again: it speaks above that.
-static int judge_own_leave(struct gossip *gossip, const struct gossip_record *record,
-                           const struct member_leave *leave)
+// Handles a leave record signed with our key by an earlier process or a clone. This node must override it.
+static int handle_own_leave(struct gossip *gossip, const struct gossip_record *record,
+                            const struct member_leave *leave)
 {
     const struct members_node *self = members_find(&gossip->members, &gossip->members.self);
     if (!self->record.size || self->state == MEMBERS_LEFT)
@@ -242,7 +246,7 @@ int gossip_add_leave(struct gossip *gossip, const struct gossip_record *record,
     const struct members_node *self = members_find(&gossip->members, &gossip->members.self);
     bool is_own = node_id_equal(&record->signer, &gossip->members.self);
     if (is_own && (!node_id_is_zero(&record->from) || !self->record.size))
-        return judge_own_leave(gossip, record, leave);
+        return handle_own_leave(gossip, record, leave);
     struct claims_claim claim = {record->signer, record->envelope};
     int outcome = claims_add_leave(&gossip->members, &claim, leave, gossip->now_ms);
     struct members_node *node = members_find(&gossip->members, &record->signer);
@@ -253,12 +257,13 @@ int gossip_add_leave(struct gossip *gossip, const struct gossip_record *record,
     struct hash key = rumor_key(&record->signer, NULL);
     rumor_remove(&gossip->rumors, RUMOR_ALIVE, &key);
     rumor_remove_suspicions(&gossip->rumors, &record->signer);
-    retell(gossip, RUMOR_LEAVE, record, key);
-    judge_review(gossip, node);
+    spread_record(gossip, RUMOR_LEAVE, record, key);
+    judge_reset_timer(gossip, node);
     return 0;
 }
 
-// Our own word is out: it goes to helpers' askers, or to everybody and straight to the accused.
+// Sends our newly signed suspicion in any pending NACKs. If our own probe failed, also gossips it and sends
+// it to the suspect.
 static void own_suspicion_signed(struct gossip *gossip, const struct gossip_record *record,
                                  const struct member_suspicion *suspicion)
 {
@@ -270,13 +275,13 @@ static void own_suspicion_signed(struct gossip *gossip, const struct gossip_reco
     struct claims_claim claim = {record->signer, record->envelope};
     if (claims_add_suspicion(&gossip->members, &claim, suspicion, gossip->now_ms) != 0)
         return;
-    retell(gossip, RUMOR_SUSPICION, record, rumor_key(&node->id, &record->signer));
-    courier_tell(gossip, node, RUMOR_SUSPICION, record->envelope);
-    judge_review(gossip, node);
+    spread_record(gossip, RUMOR_SUSPICION, record, rumor_key(&node->id, &record->signer));
+    courier_send_item(gossip, node, RUMOR_SUSPICION, record->envelope);
+    judge_reset_timer(gossip, node);
 }
 
-static int judge_accusation_of_self(struct gossip *gossip, const struct gossip_record *record,
-                                    const struct member_suspicion *suspicion)
+static int handle_self_suspicion(struct gossip *gossip, const struct gossip_record *record,
+                                 const struct member_suspicion *suspicion)
 {
     struct members_node *self = members_find(&gossip->members, &gossip->members.self);
     int order = claims_compare(suspicion->generation, suspicion->incarnation, self);
@@ -298,7 +303,7 @@ int gossip_add_suspicion(struct gossip *gossip, const struct gossip_record *reco
         return 0;
     }
     if (node_id_equal(&suspicion->target, &gossip->members.self))
-        return judge_accusation_of_self(gossip, record, suspicion);
+        return handle_self_suspicion(gossip, record, suspicion);
     struct claims_claim claim = {record->signer, record->envelope};
     int outcome = claims_add_suspicion(&gossip->members, &claim, suspicion, gossip->now_ms);
     struct members_node *node = members_find(&gossip->members, &suspicion->target);
@@ -306,8 +311,8 @@ int gossip_add_suspicion(struct gossip *gossip, const struct gossip_record *reco
         courier_correct(gossip, &record->from, node);
     if (outcome)
         return outcome;
-    retell(gossip, RUMOR_SUSPICION, record, rumor_key(&node->id, &record->signer));
-    judge_review(gossip, node);
+    spread_record(gossip, RUMOR_SUSPICION, record, rumor_key(&node->id, &record->signer));
+    judge_reset_timer(gossip, node);
     return 0;
 }
 
@@ -316,7 +321,7 @@ void gossip_add_contact(struct gossip *gossip, const struct node_id *id, const s
     struct members_node *node = members_add(&gossip->members, id, gossip->now_ms);
     if (!node || members_is_self(&gossip->members, node))
         return;
-    if (members_is_counted(node)) { // it may have moved: no use in waiting for an answer from elsewhere
+    if (members_is_counted(node)) { // the member may have moved, so probes elsewhere are pointless
         if (!address_equal(&node->reached, address))
             probe_cancel_elsewhere(&gossip->probe, id, address);
         judge_check(gossip, node, address);
@@ -327,7 +332,7 @@ void gossip_add_contact(struct gossip *gossip, const struct node_id *id, const s
         node->addresses = base_copy(address, sizeof *address);
         node->address_count = 1;
     }
-    judge_review(gossip, node);
+    judge_reset_timer(gossip, node);
     node->reached = *address;
     judge_check(gossip, node, NULL);
 }
@@ -354,7 +359,7 @@ void gossip_expel(struct gossip *gossip, const struct node_id *id)
     rumor_remove_suspicions(&gossip->rumors, id);
     probe_cancel(&gossip->probe, id);
     members_move(&gossip->members, node, MEMBERS_LEFT, gossip->now_ms);
-    judge_review(gossip, node);
+    judge_reset_timer(gossip, node);
 }
 
 void gossip_renew(struct gossip *gossip)
@@ -385,7 +390,7 @@ void gossip_set_free_slots(struct gossip *gossip, size_t count)
     gossip->load = (uint8_t)(MIN_OF(count, (size_t)UINT8_MAX - 1) + 1);
 }
 
-void gossip_note_free_slots(struct gossip *gossip, const struct node_id *id, uint8_t count)
+void gossip_set_peer_slots(struct gossip *gossip, const struct node_id *id, uint8_t count)
 {
     struct members_node *node = members_find(&gossip->members, id);
     if (node)
@@ -407,13 +412,13 @@ void gossip_set_authority(struct gossip *gossip, uint64_t number, const struct h
     memcpy(gossip->summary.authority_head.b, head->b, PACKET_FINGERPRINT_SIZE);
 }
 
-int gossip_spread(struct gossip *gossip, const struct rumor_words *news)
+int gossip_spread(struct gossip *gossip, const struct rumor_input *news)
 {
     assert(news->class >= RUMOR_NEWS);
     if (gossip->rumors.group_count[RUMOR_GROUP_NEWS] >= RUMOR_FLOOD_COUNT)
         gossip_flood(gossip);
     if (gossip->flood_rounds >= COURIER_FLOOD_ROUNDS - 1 && !news->is_vital) {
-        gossip->untold_count++;
+        gossip->unsent_count++;
         return 0;
     }
     return rumor_add(&gossip->rumors, news, gossip->now_ms);
@@ -434,7 +439,7 @@ static void perform_probes(struct gossip *gossip)
 {
     struct probe_action action;
     while (probe_next(&gossip->probe, &action)) {
-        struct courier_stop stop = {.node = action.target, .address = action.address};
+        struct courier_target target = {.node = action.target, .address = action.address};
         struct packet ask = {.type = PACKET_ASK,
                              .sequence = action.sequence,
                              .target = action.target,
@@ -442,18 +447,18 @@ static void perform_probes(struct gossip *gossip)
         const struct members_node *helper = NULL;
         switch (action.kind) {
         case PROBE_PING:
-            stop.is_small = action.is_again;
-            courier_ping(gossip, &stop, action.sequence);
+            target.is_small = action.is_retry;
+            courier_ping(gossip, &target, action.sequence);
             break;
         case PROBE_ASK:
             helper = members_find(&gossip->members, &action.helper);
-            stop.node = action.helper;
-            if (helper && members_address(helper, &stop.address))
-                courier_send(gossip, &stop, &ask, (struct bytes){0});
+            target.node = action.helper;
+            if (helper && members_address(helper, &target.address))
+                courier_send(gossip, &target, &ask, (struct bytes){0});
             break;
         case PROBE_STREAM:
-            stop.over_stream = true;
-            courier_ping(gossip, &stop, action.sequence);
+            target.over_stream = true;
+            courier_ping(gossip, &target, action.sequence);
             break;
         case PROBE_FAILED:
             judge_failed(gossip, &action);
@@ -462,8 +467,8 @@ static void perform_probes(struct gossip *gossip)
     }
 }
 
-// What became due by what was just taken in; time has not moved.
-static void work(struct gossip *gossip)
+// Performs the work made due by the last input, without advancing the time.
+static void run_due_work(struct gossip *gossip)
 {
     judge_tick(gossip);
     perform_probes(gossip);
@@ -479,7 +484,7 @@ bool gossip_next_output(struct gossip *gossip, struct gossip_output *ret_output)
     struct node_id changed;
     if (outputs_next(&gossip->outbox, ret_output))
         return true;
-    work(gossip);
+    run_due_work(gossip);
     if (outputs_next(&gossip->outbox, ret_output))
         return true;
     if (!members_next_change(&gossip->members, &changed))
@@ -554,7 +559,7 @@ bool gossip_is_alone(const struct gossip *gossip)
     return has_others;
 }
 
-static bool is_timekeeper(const struct members_node *node)
+static bool has_usable_clock(const struct members_node *node)
 {
     return members_is_counted(node) && node->clock_trusted && !node->clock_doubted && node->clock.known;
 }
@@ -575,13 +580,13 @@ struct gossip_clock gossip_clock(const struct gossip *gossip, bool is_outsider, 
     size_t count = 0;
     bool any_kept = false;
     for (size_t i = 0; i < members->count; i++)
-        any_kept |= is_timekeeper(members->nodes[i]) && members->nodes[i]->clock_kept;
+        any_kept |= has_usable_clock(members->nodes[i]) && members->nodes[i]->clock_kept;
     for (size_t i = 0; i < members->count; i++) {
         const struct members_node *node = members->nodes[i];
         if (members_is_self(members, node))
             continue;
         clock.unmeasured_count += members_is_counted(node) && node->clock_trusted && !node->clock.known;
-        if (!is_timekeeper(node) || (any_kept && !node->clock_kept))
+        if (!has_usable_clock(node) || (any_kept && !node->clock_kept))
             continue;
         offsets[count++] = &node->clock;
         uint64_t unsure_ms = clock_offset_uncertainty_ms(&node->clock, gossip->now_ms);

@@ -1,4 +1,4 @@
-// gossip_receive.c - unpacks what arrived and hands each part to the room that knows what to do with it.
+// gossip_receive.c - decodes incoming gossip packets and dispatches their contents.
 #include "gossip/courier.h"
 #include "gossip/judge.h"
 #include "gossip/state.h"
@@ -6,9 +6,9 @@
 
 enum { SEEN_MS = 5000 };
 
-// Each piece of news is looked at once, not once per teller: true when it came by within SEEN_MS; else it is
-// noted. What falls out of the table is merely looked at again. An entry holds for a few seconds only:
-// whoever could not use a piece of news then gets it again from a later teller.
+// Returns true if the same item arrived within the last SEEN_MS; otherwise remembers it. This avoids
+// verifying a rumor once per sender. Entries expire so that a rumor that could not be applied at first gets
+// another chance.
 static bool was_seen(struct gossip *gossip, const struct packet_item *item)
 {
     struct hasher hasher;
@@ -36,8 +36,9 @@ static void deliver(struct gossip *gossip, const struct node_id *from, const str
                                                          .vouched_ms = vouched_ms});
 }
 
-// A claim of life with the teller's vouching in front. One that we hold already needs no second look.
-static void hear_alive(struct gossip *gossip, const struct node_id *from, const struct packet_item *item)
+// Handles an alive claim, which is prefixed with the age of the sender's last contact. A claim that is
+// already stored is not verified again.
+static void handle_alive(struct gossip *gossip, const struct node_id *from, const struct packet_item *item)
 {
     struct envelope envelope;
     struct reader reader = reader_of(item->data);
@@ -58,98 +59,101 @@ static void hear_alive(struct gossip *gossip, const struct node_id *from, const 
         judge_vouched(gossip, node, from, age_ms);
 }
 
-static void hear_items(struct gossip *gossip, const struct node_id *from, struct bytes items)
+static void handle_items(struct gossip *gossip, const struct node_id *from, struct bytes items)
 {
     struct packet_item item;
     while (packet_next_item(&items, &item)) {
         if (item.class == RUMOR_ALIVE)
-            hear_alive(gossip, from, &item);
+            handle_alive(gossip, from, &item);
         else if (item.class == RUMOR_LEAVE || item.class == RUMOR_SUSPICION || item.class >= RUMOR_NEWS)
             deliver(gossip, from, &item, GOSSIP_NOT_VOUCHED);
-        else if (item.class == PACKET_FILLING && item.data.size == 1 && item.data.data[0])
-            gossip_note_free_slots(gossip, from, item.data.data[0] - 1);
+        else if (item.class == PACKET_PADDING && item.data.size == 1 && item.data.data[0])
+            gossip_set_peer_slots(gossip, from, item.data.data[0] - 1);
     }
 }
 
-static void hear_ping(struct gossip *gossip, const struct courier_stop *stop, const struct packet *ping)
+static void handle_ping(struct gossip *gossip, const struct courier_target *peer, const struct packet *ping)
 {
-    courier_ack(gossip, stop, ping);
-    if (ping->whole)
-        mismatch_compare(gossip, &stop->node, &ping->summary);
-    struct members_node *node = members_find(&gossip->members, &stop->node);
+    courier_ack(gossip, peer, ping);
+    if (ping->is_full)
+        mismatch_compare(gossip, &peer->node, &ping->summary);
+    struct members_node *node = members_find(&gossip->members, &peer->node);
     if (node)
-        judge_spoke(gossip, node);
+        judge_on_packet(gossip, node);
     bool is_doubtful = node && (node->is_behind || !members_is_live(node));
     if (is_doubtful && node->state != MEMBERS_LEFT)
-        judge_check(gossip, node, stop->over_stream ? NULL : &stop->address); // it seems to be there
-    if (stop->over_stream)
-        probe_stream(&gossip->probe, &stop->node, gossip->now_ms);
+        // The ping suggests that the member is alive
+        judge_check(gossip, node, peer->over_stream ? NULL : &peer->address);
+    if (peer->over_stream)
+        probe_stream(&gossip->probe, &peer->node, gossip->now_ms);
 }
 
-static void hear_ack(struct gossip *gossip, const struct courier_stop *stop, const struct packet *ack)
+static void handle_ack(struct gossip *gossip, const struct courier_target *peer, const struct packet *ack)
 {
     struct judge_ack facts = {.peer_wall_ms = (int64_t)ack->wall_ms, .is_doubted = ack->is_doubted};
-    if (!probe_acked(&gossip->probe, &stop->node, ack->sequence, &facts.ping) &&
-        !relay_acked(gossip, &stop->node, ack->sequence, &facts.ping))
-        return; // it acknowledges nothing of ours
-    struct members_node *node = members_find(&gossip->members, &stop->node);
+    if (!probe_acked(&gossip->probe, &peer->node, ack->sequence, &facts.ping) &&
+        !relay_acked(gossip, &peer->node, ack->sequence, &facts.ping))
+        return; // the ack matches no pending ping
+    struct members_node *node = members_find(&gossip->members, &peer->node);
     if (node && node->state == MEMBERS_DEAD)
-        mismatch_restart(&gossip->mismatch); // the fleet was in pieces: compare at once
+        mismatch_restart(&gossip->mismatch); // a partition has healed, so sync without delay
     if (node)
         judge_acked(gossip, node, &facts);
-    mismatch_compare(gossip, &stop->node, ack->whole ? &ack->summary : NULL);
+    mismatch_compare(gossip, &peer->node, ack->is_full ? &ack->summary : NULL);
 }
 
-static void hear_stream_ack(struct gossip *gossip, const struct courier_stop *stop, const struct packet *ack)
+static void handle_stream_ack(struct gossip *gossip, const struct courier_target *peer,
+                              const struct packet *ack)
 {
     uint64_t sent_ms;
-    struct members_node *node = members_find(&gossip->members, &stop->node);
-    if (!probe_stream_acked(&gossip->probe, &stop->node, ack->sequence, &sent_ms) || !node)
+    struct members_node *node = members_find(&gossip->members, &peer->node);
+    if (!probe_stream_acked(&gossip->probe, &peer->node, ack->sequence, &sent_ms) || !node)
         return;
     if (node->state == MEMBERS_DEAD)
         mismatch_restart(&gossip->mismatch);
     judge_stream_acked(gossip, node, sent_ms);
-    mismatch_compare(gossip, &stop->node, ack->whole ? &ack->summary : NULL);
+    mismatch_compare(gossip, &peer->node, ack->is_full ? &ack->summary : NULL);
 }
 
-static void hear_relayed(struct gossip *gossip, const struct courier_stop *stop, const struct packet *relayed)
+static void handle_relayed(struct gossip *gossip, const struct courier_target *peer,
+                           const struct packet *relayed)
 {
     struct node_id target;
-    if (!probe_relayed(&gossip->probe, &stop->node, relayed->sequence, &target))
+    if (!probe_relayed(&gossip->probe, &peer->node, relayed->sequence, &target))
         return;
     gossip->failures = 0;
     struct members_node *node = members_find(&gossip->members, &target);
     if (node)
-        judge_vouched(gossip, node, &stop->node, 0);
+        judge_vouched(gossip, node, &peer->node, 0);
 }
 
-static void hear_nack(struct gossip *gossip, const struct courier_stop *stop, const struct packet *nack)
+static void handle_nack(struct gossip *gossip, const struct courier_target *peer, const struct packet *nack)
 {
     struct packet_item item = {0};
     struct bytes items = nack->items;
     bool is_signed = packet_next_item(&items, &item) && item.class == RUMOR_SUSPICION;
-    probe_nacked(&gossip->probe, &stop->node, nack->sequence, is_signed ? item.data : (struct bytes){0});
+    probe_nacked(&gossip->probe, &peer->node, nack->sequence, is_signed ? item.data : (struct bytes){0});
 }
 
 void gossip_receive_stream(struct gossip *gossip, const struct node_id *from, struct bytes bytes)
 {
-    struct courier_stop stop = {.node = *from, .over_stream = true};
+    struct courier_target peer = {.node = *from, .over_stream = true};
     struct packet packet;
     if (packet_decode(bytes, &packet) != 0 || node_id_equal(from, &gossip->members.self))
         return;
     if (packet.type == PACKET_PING)
-        hear_ping(gossip, &stop, &packet);
+        handle_ping(gossip, &peer, &packet);
     else if (packet.type == PACKET_ACK)
-        hear_stream_ack(gossip, &stop, &packet);
+        handle_stream_ack(gossip, &peer, &packet);
     else
         return;
-    hear_items(gossip, from, packet.items);
+    handle_items(gossip, from, packet.items);
 }
 
 void gossip_receive(struct gossip *gossip, const struct node_id *from, const struct address *address,
                     struct bytes bytes)
 {
-    struct courier_stop stop = {.node = *from, .address = *address};
+    struct courier_target peer = {.node = *from, .address = *address};
     struct packet packet;
     struct members_node *node = members_find(&gossip->members, from);
     if (packet_decode(bytes, &packet) != 0 || node_id_equal(from, &gossip->members.self))
@@ -158,22 +162,22 @@ void gossip_receive(struct gossip *gossip, const struct node_id *from, const str
         node->source = *address;
     switch (packet.type) {
     case PACKET_PING:
-        hear_ping(gossip, &stop, &packet);
+        handle_ping(gossip, &peer, &packet);
         break;
     case PACKET_ACK:
-        hear_ack(gossip, &stop, &packet);
+        handle_ack(gossip, &peer, &packet);
         break;
     case PACKET_ASK:
         relay_begin(gossip, from, address, &packet);
         break;
     case PACKET_RELAYED:
-        hear_relayed(gossip, &stop, &packet);
+        handle_relayed(gossip, &peer, &packet);
         break;
     case PACKET_NACK:
-        hear_nack(gossip, &stop, &packet);
-        return; // its item counts only if the probe fails
+        handle_nack(gossip, &peer, &packet);
+        return; // the suspicion in a NACK is applied only if the probe fails
     case PACKET_NEWS:
         break;
     }
-    hear_items(gossip, from, packet.items);
+    handle_items(gossip, from, packet.items);
 }

@@ -1,15 +1,15 @@
-// introducer.h - how many that start at one moment find each other: all ask the same few first.
+// introducer.h - bootstrap of a large fleet: nodes that start together first contact a few introducers.
 //
-// After a power cut each of a hundred machines would ping all others and retell what each says of itself:
-// work that grows with the square of their number, many times over. So while it starts, a node of a large
-// fleet turns to one member alone, out of the first by id that live, and to two more if that is silent. Those
-// learn from the pings who is there and tell it in lists (anti-entropy, node/core/transport/sync.h), with
-// when each was heard, and each turns to three others of them; what was learnt so is not retold. Who starts
-// for the first time knows its inviter only, and stays with it. Seeds do the same in Cassandra's gossip.
+// After a power cut, every node would otherwise ping all others and gossip every alive claim, which is
+// quadratic work. Instead a starting node contacts one introducer, chosen among the live members with the
+// lowest ids, and two more if that one does not answer. Introducers learn from the pings which nodes are up,
+// exchange that with three other introducers, and hand out member lists with contact times by anti-entropy
+// (node/core/transport/sync.h). Claims learned this way are not gossiped. A newly joined node knows only its
+// inviter and uses that. Seeds play the same role in Cassandra.
 //
-// They decide nothing and know nothing that others do not. Who is silent is passed over like anybody, and
-// when all were heard, or the time is over, the node goes on as in a small fleet. So does one that starts
-// alone, after a moment: it asks those of whom nobody has heard lately itself.
+// Introducers have no authority, and unresponsive ones are skipped. Normal gossip resumes when all members
+// have been heard from or the bootstrap period ends. A node that restarts alone resumes after a moment and
+// probes the remaining members itself.
 #ifndef GOSSIP_INTRODUCER_H
 #define GOSSIP_INTRODUCER_H
 
@@ -18,30 +18,31 @@
 struct gossip;
 
 enum {
-    INTRODUCER_COUNT = 3,         // that a node turns to
-    INTRODUCER_CLIENT_COUNT = 32, // one introducer for so many members
-    INTRODUCER_GUEST_MAX = 120,   // in a fleet of no more, an inviter has room for a stream from each
-    INTRODUCER_FLEET_MIN = 16,    // fewer members ask each other
-    INTRODUCER_MANY_PART = 10,    // when one in so many has begun, or became known, since we started,
-    INTRODUCER_QUIET_MS = 1500,   // it goes on until none has for so long
-    INTRODUCER_RUSH_MS = 20000,   // after the start: all this is over
-    // Where so many start or more; of the times below fewer take their part.
+    INTRODUCER_COUNT = 3,          // introducers per node
+    INTRODUCER_CLIENT_COUNT = 32,  // members per introducer
+    INTRODUCER_GUEST_MAX = 120,    // up to this fleet size an inviter can keep a stream to every node
+    INTRODUCER_FLEET_MIN = 16,     // smaller fleets do not use introducers
+    INTRODUCER_MANY_PART = 10,     // a mass start is assumed once 1 in this many members has started
+    INTRODUCER_QUIET_MS = 1500,    // a mass start is over when no member has started for this long
+    INTRODUCER_STARTUP_MS = 20000, // maximum length of the bootstrap period
+    // The times below apply to fleets of this size or more, and are scaled down for smaller ones.
     INTRODUCER_MEMBER_MAX = 200,
-    INTRODUCER_WHILE_MS = 2000, // the others are left alone after the first list, and after the quiet
-    INTRODUCER_AGAIN_MS = 400,  // between two questions to introducers, to hear of whoever came later
-    INTRODUCER_LAG_MS = 200,    // all count as so late (gossip/probe.h): each has all others to verify
+    INTRODUCER_WHILE_MS = 2000, // extra wait after the first member list or the end of a mass start
+    INTRODUCER_AGAIN_MS = 400,  // interval between requests to an introducer for its member list
+    INTRODUCER_LAG_MS = 200,    // event loop lag (gossip/probe.h) assumed while all nodes verify records
 };
 
-// This node of a large fleet has just started, and so may all others have: when each was last heard is told
-// on for longer.
-bool introducer_is_rush(const struct gossip *gossip);
-// How long this node still turns to them alone; 0: it does not.
+// Returns true during the first INTRODUCER_STARTUP_MS of a node in a large fleet. Older acks are then vouched
+// for.
+bool introducer_is_startup(const struct gossip *gossip);
+// Returns how much longer this node contacts only its introducers, or 0 if bootstrap is over.
 uint64_t introducer_left_ms(const struct gossip *gossip);
-// One of this node's own, of INTRODUCER_COUNT: neighbours in a ring of all introducers, from a place that its
-// id tells. Several may be the same one, or this node itself.
+// Returns this node's introducer `number` (below INTRODUCER_COUNT). They are neighbours in the ring of all
+// introducers, starting at a position derived from the node id. The result may repeat or be this node.
 struct members_node *introducer_at(const struct gossip *gossip, size_t number);
 bool introducer_is(const struct gossip *gossip, const struct members_node *node);
-void introducer_listed(struct gossip *gossip, const struct node_id *teller); // it tells who is there
+// Records that a peer sent its member list
+void introducer_listed(struct gossip *gossip, const struct node_id *sender);
 void introducer_tick(struct gossip *gossip);
 uint64_t introducer_deadline_ms(const struct gossip *gossip);
 

@@ -8,8 +8,8 @@ static struct probe_time time_of(const struct gossip *gossip)
     return (struct probe_time){gossip->now_ms, gossip->wall_ms};
 }
 
-// Checks are spread over a while, so that a newcomer is not asked by the whole fleet at one instant and
-// most can be spared, because somebody else's vouching arrives first.
+// Returns the period over which checks are spread. This keeps the fleet from probing a new member all at
+// once, and most checks become unnecessary when another node vouches first.
 static uint64_t spread_ms(const struct gossip *gossip)
 {
     return MIN_OF((uint64_t)JUDGE_CHECK_SPREAD_MS * members_live_count(&gossip->members),
@@ -50,12 +50,13 @@ void judge_start(struct gossip *gossip)
 static uint64_t suspicion_ends_ms(const struct gossip *gossip, const struct members_node *node)
 {
     uint64_t minimum_ms = suspicion_minimum_ms(members_live_count(&gossip->members));
-    minimum_ms = MAX_OF(minimum_ms, 2 * members_interval_ms(node)); // who sleeps long hears of it late
+    // A member with a long probe interval refutes late
+    minimum_ms = MAX_OF(minimum_ms, 2 * members_interval_ms(node));
     return node->state_ms +
            suspicion_timeout_ms(minimum_ms, MAX_OF(node->accusation_count, (size_t)1), gossip->needed);
 }
 
-void judge_review(struct gossip *gossip, struct members_node *node)
+void judge_reset_timer(struct gossip *gossip, struct members_node *node)
 {
     if (members_is_self(&gossip->members, node))
         return;
@@ -71,7 +72,7 @@ void judge_review(struct gossip *gossip, struct members_node *node)
         return;
     case MEMBERS_DEAD:
     case MEMBERS_LEFT:
-        node->reached = (struct address){0}; // it may come back anywhere
+        node->reached = (struct address){0}; // the member may return at a different address
         set_timer(gossip, node, node->state_ms + GOSSIP_FORGET_MS);
         return;
     case MEMBERS_STATE_COUNT:
@@ -86,7 +87,7 @@ void judge_check(struct gossip *gossip, struct members_node *node, const struct 
     probe_start(&gossip->probe, node, kind, time_of(gossip), at);
 }
 
-static void note_clock(struct gossip *gossip, struct members_node *node, const struct judge_ack *ack)
+static void sample_clock(struct gossip *gossip, struct members_node *node, const struct judge_ack *ack)
 {
     struct clock_offset_sample sample = {
         .sent_ms = ack->ping.sent_ms,
@@ -102,22 +103,23 @@ static void note_clock(struct gossip *gossip, struct members_node *node, const s
     node->clock_doubted = ack->is_doubted;
 }
 
-// A loss may be chance: the next ping is large at once, until it is sure.
-static void note_size(struct gossip *gossip, struct members_node *node, const struct judge_ack *ack)
+// Updates the path MTU state from an ack. One lost large ping may be chance, so the test is repeated
+// immediately.
+static void update_path_mtu(struct gossip *gossip, struct members_node *node, const struct judge_ack *ack)
 {
     if (!ack->ping.is_large_known)
         return;
     if (!ack->ping.is_large_lost) {
-        node->is_on_trial = false;
+        node->is_mtu_test = false;
         node->large_losses = 0;
-        node->narrow_ms = 0;
+        node->small_mtu_ms = 0;
         return;
     }
-    node->is_on_trial = ++node->large_losses < JUDGE_LARGE_LOSSES_MAX;
-    if (node->is_on_trial)
+    node->is_mtu_test = ++node->large_losses < JUDGE_LARGE_LOSSES_MAX;
+    if (node->is_mtu_test)
         judge_check(gossip, node, NULL);
     else
-        node->narrow_ms = gossip->now_ms + JUDGE_NARROW_MS;
+        node->small_mtu_ms = gossip->now_ms + JUDGE_SMALL_MTU_MS;
 }
 
 void judge_acked(struct gossip *gossip, struct members_node *node, const struct judge_ack *ack)
@@ -126,11 +128,11 @@ void judge_acked(struct gossip *gossip, struct members_node *node, const struct 
     node->attempts = node->stream_acks = 0;
     node->is_behind = false;
     roundtrip_add(&node->roundtrip, gossip->now_ms - ack->ping.sent_ms);
-    note_clock(gossip, node, ack);
-    members_hear(&gossip->members, node, gossip->now_ms, true, gossip->now_ms);
-    judge_review(gossip, node);
+    sample_clock(gossip, node, ack);
+    members_confirm(&gossip->members, node, gossip->now_ms, true, gossip->now_ms);
+    judge_reset_timer(gossip, node);
     node->reached = ack->ping.pinged;
-    note_size(gossip, node, ack);
+    update_path_mtu(gossip, node, ack);
 }
 
 void judge_stream_acked(struct gossip *gossip, struct members_node *node, uint64_t sent_ms)
@@ -138,16 +140,16 @@ void judge_stream_acked(struct gossip *gossip, struct members_node *node, uint64
     gossip->failures = 0;
     if (members_is_self(&gossip->members, node) || node->state == MEMBERS_LEFT ||
         (node->state == MEMBERS_DEAD && sent_ms <= node->state_ms))
-        return; // the ping is older than its death
+        return; // the member left, or was declared dead after this ping was sent
     node->stream_acks++;
     node->is_behind = false;
-    members_hear(&gossip->members, node, sent_ms, true, gossip->now_ms);
-    judge_review(gossip, node);
+    members_confirm(&gossip->members, node, sent_ms, true, gossip->now_ms);
+    judge_reset_timer(gossip, node);
 }
 
 uint64_t judge_fresh_ms(const struct gossip *gossip)
 {
-    return (introducer_is_rush(gossip) ? JUDGE_FRESH_RUSH : JUDGE_FRESH) * gossip->interval_ms;
+    return (introducer_is_startup(gossip) ? JUDGE_FRESH_STARTUP : JUDGE_FRESH) * gossip->interval_ms;
 }
 
 void judge_vouched(struct gossip *gossip, struct members_node *node, const struct node_id *from,
@@ -160,31 +162,31 @@ void judge_vouched(struct gossip *gossip, struct members_node *node, const struc
         return;
     uint64_t at_ms = gossip->now_ms - age_ms;
     if (node->state == MEMBERS_DEAD && (node->accusation_count || at_ms <= node->state_ms))
-        return; // it has to refute, or the ack is older than its death
-    members_hear(&gossip->members, node, at_ms, false, gossip->now_ms);
-    judge_review(gossip, node);
+        return; // the member must refute the suspicion, or the ack predates its death
+    members_confirm(&gossip->members, node, at_ms, false, gossip->now_ms);
+    judge_reset_timer(gossip, node);
 }
 
-void judge_spoke(struct gossip *gossip, struct members_node *node)
+void judge_on_packet(struct gossip *gossip, struct members_node *node)
 {
-    if ((node->heard && !introducer_is_rush(gossip)) || node->state != MEMBERS_ALIVE)
-        return; // while many start, others are told when it spoke last
+    if ((node->heard && !introducer_is_startup(gossip)) || node->state != MEMBERS_ALIVE)
+        return; // during bootstrap the contact time is refreshed, because peers receive it
     if (gossip->woke_ms && gossip->now_ms < gossip->woke_ms + JUDGE_UNREAD_MS) {
         judge_check(gossip, node, NULL);
         return;
     }
-    members_hear(&gossip->members, node, gossip->now_ms, false, gossip->now_ms);
-    judge_review(gossip, node);
+    members_confirm(&gossip->members, node, gossip->now_ms, false, gossip->now_ms);
+    judge_reset_timer(gossip, node);
 }
 
 void judge_sign_suspicion(struct gossip *gossip, const struct members_node *node)
 {
-    struct member_suspicion words = {node->id, node->generation, node->incarnation, 0};
+    struct member_suspicion body = {node->id, node->generation, node->incarnation, 0};
     outputs_add(&gossip->outbox,
-                &(struct gossip_output){.kind = GOSSIP_SIGN_SUSPICION, .node = node->id, .suspicion = words});
+                &(struct gossip_output){.kind = GOSSIP_SIGN_SUSPICION, .node = node->id, .suspicion = body});
 }
 
-// Those helpers who met with the same silence and signed it, then ourselves.
+// Applies the suspicions signed by the helpers of a failed probe, then requests our own.
 static void accuse(struct gossip *gossip, struct members_node *node, const struct probe_action *action)
 {
     for (size_t i = 0; i < action->suspicion_count; i++)
@@ -198,23 +200,24 @@ static void accuse(struct gossip *gossip, struct members_node *node, const struc
     judge_sign_suspicion(gossip, node);
 }
 
-// A name that never answered since we started: nobody is told, it just does not count.
-static void note_silence(struct gossip *gossip, struct members_node *node)
+// Counts a failed probe of a member that has never answered. Such a member is marked dead locally, without a
+// suspicion.
+static void count_no_reply(struct gossip *gossip, struct members_node *node)
 {
     if (node->state != MEMBERS_ALIVE)
         return;
     node->unanswered++;
     if (node->unanswered >= JUDGE_SILENCES_MAX) {
         members_move(&gossip->members, node, MEMBERS_DEAD, gossip->now_ms);
-        judge_review(gossip, node);
+        judge_reset_timer(gossip, node);
         return;
     }
     uint64_t half_ms = gossip->interval_ms / 2;
     set_timer(gossip, node, gossip->now_ms + half_ms + random_below(&gossip->random, half_ms));
 }
 
-// Soon, not one per interval.
-static void check_everybody(struct gossip *gossip)
+// Schedules an early probe of every alive member, instead of one per interval.
+static void check_all(struct gossip *gossip)
 {
     for (size_t i = 0; i < gossip->members.count; i++) {
         struct members_node *node = gossip->members.nodes[i];
@@ -227,37 +230,37 @@ void judge_failed(struct gossip *gossip, struct probe_action *action)
 {
     struct members_node *node = members_find(&gossip->members, &action->target);
     if (action->probe != PROBE_CONTACT && ++gossip->failures == JUDGE_ISOLATED_COUNT)
-        check_everybody(gossip); // if it is the rest that is gone, a fragment must go on soon
+        check_all(gossip); // detect a partition quickly so that this side can continue
     if (node && members_is_live(node)) {
         if (node->answered)
             accuse(gossip, node, action);
         else
-            note_silence(gossip, node);
+            count_no_reply(gossip, node);
     }
     for (size_t i = 0; i < action->suspicion_count; i++)
         buffer_deinit(&action->suspicions[i]);
     action->suspicion_count = 0;
 }
 
-void judge_refute(struct gossip *gossip, const struct node_id *teller)
+void judge_refute(struct gossip *gossip, const struct node_id *sender)
 {
-    bool is_noted =
-        node_id_is_zero(teller) || node_id_is_among(teller, gossip->tellers, gossip->teller_count);
-    if (!is_noted && gossip->teller_count < COUNT_OF(gossip->tellers))
-        gossip->tellers[gossip->teller_count++] = *teller;
+    bool is_listed =
+        node_id_is_zero(sender) || node_id_is_among(sender, gossip->accusers, gossip->accuser_count);
+    if (!is_listed && gossip->accuser_count < COUNT_OF(gossip->accusers))
+        gossip->accusers[gossip->accuser_count++] = *sender;
     if (!gossip->is_signing)
         gossip->sign_ms =
             MIN_OF(gossip->sign_ms, MAX_OF(gossip->now_ms, gossip->signed_ms + JUDGE_REFUTE_MS));
 }
 
-// When an outdated record is signed anew. Each version is told to and verified by everybody, so what changes
-// while this node starts is gathered.
+// Returns when to sign a new alive record. Changes during startup are batched, because every node must verify
+// each version.
 static uint64_t renewal_ms(const struct gossip *gossip)
 {
     uint64_t pause_ms = JUDGE_REFUTE_MS, count = members_live_count(&gossip->members);
     if (!gossip->signed_ms || (!gossip->is_outdated && !gossip->is_inexact))
         return UINT64_MAX;
-    if (!gossip->is_outdated) // not all at one moment
+    if (!gossip->is_outdated) // jittered by node id so that nodes do not sign together
         return gossip->signed_ms + GOSSIP_STARTING_MS +
                GOSSIP_LATER_MEMBER_MS * count * (256 + gossip->members.self.b[0]) / 256;
     if (gossip->signed_ms - gossip->started_ms < GOSSIP_STARTING_MS)
@@ -270,7 +273,7 @@ static void sign_alive(struct gossip *gossip)
     const struct members_node *self = members_find(&gossip->members, &gossip->members.self);
     gossip->sign_ms = UINT64_MAX;
     gossip->is_outdated = gossip->is_inexact = false;
-    if (self->state == MEMBERS_LEFT) // its leave is its last word: an alive claim would take it back
+    if (self->state == MEMBERS_LEFT) // a new alive claim would cancel the leave
         return;
     gossip->is_signing = true;
     gossip->signed_ms = gossip->now_ms;
@@ -290,12 +293,12 @@ static void node_due(struct gossip *gossip, struct members_node *node)
         judge_check(gossip, node, NULL);
         if (members_is_counted(node) && !node->unanswered)
             timers_remove(&gossip->members.timers, &node->timer);
-        else // the end of the probe sets another time; this is for a probe that could not begin
+        else // fallback in case the probe did not start; its result resets the timer
             set_timer(gossip, node, gossip->now_ms + 2 * gossip->interval_ms);
         return;
     case MEMBERS_SUSPECT:
         members_move(&gossip->members, node, MEMBERS_DEAD, gossip->now_ms);
-        judge_review(gossip, node);
+        judge_reset_timer(gossip, node);
         return;
     case MEMBERS_DEAD:
     case MEMBERS_LEFT:
@@ -307,7 +310,8 @@ static void node_due(struct gossip *gossip, struct members_node *node)
     assert(false);
 }
 
-// One dead member per interval in the whole fleet, more or less, for each dead member.
+// Occasionally probes a random dead member, so that each gets about one probe per interval from the whole
+// fleet.
 static void contact_dead(struct gossip *gossip)
 {
     size_t dead = gossip->members.in_state[MEMBERS_DEAD];
@@ -335,7 +339,7 @@ static bool is_reached(const struct gossip *gossip, const struct address *addres
     return false;
 }
 
-// Asked even while all looks well: the fleet may have come apart where nobody noticed.
+// Occasionally contacts a seed, even when all is well, to detect an unnoticed partition.
 static void contact_seed(struct gossip *gossip)
 {
     bool is_alone = members_live_count(&gossip->members) == 1;
@@ -346,22 +350,22 @@ static void contact_seed(struct gossip *gossip)
         outputs_add(&gossip->outbox, &(struct gossip_output){.kind = GOSSIP_CONTACT, .address = *seed});
 }
 
-// A newcomer remembers no members, yet they are there, and own jobs. Its list equals that of an inviter who
-// has just started and said nothing of itself.
-static bool awaits_strangers(const struct gossip *gossip)
+// Returns true if admitted nodes are missing from the member list of a newly joined node; they may already
+// own jobs. Matching the inviter's list proves nothing while that list is empty.
+static bool awaits_members(const struct gossip *gossip)
 {
     size_t count = gossip->members.count;
     return gossip->seed_count && count < gossip->admitted_count &&
            (count == 1 || !gossip_was_equal(gossip, GOSSIP_MEMBERS));
 }
 
-static void settle(struct gossip *gossip)
+static void check_settled(struct gossip *gossip)
 {
-    if (introducer_left_ms(gossip)) // those who are left alone have yet to be asked
+    if (introducer_left_ms(gossip)) // members skipped during bootstrap still need probing
         gossip->settle_ms = MAX_OF(gossip->settle_ms, gossip->now_ms + introducer_left_ms(gossip) +
                                                           spread_ms(gossip) + gossip->interval_ms);
     bool is_over = gossip->now_ms >= gossip->settle_ms;
-    bool is_waiting = awaits_strangers(gossip);
+    bool is_waiting = awaits_members(gossip);
     for (size_t i = 0; i < gossip->members.count && (is_over || !is_waiting); i++) {
         struct members_node *node = gossip->members.nodes[i];
         if (!members_is_live(node) || node->heard)
@@ -369,7 +373,7 @@ static void settle(struct gossip *gossip)
         is_waiting = true;
         if (is_over && node->state == MEMBERS_ALIVE && node->unanswered) {
             members_move(&gossip->members, node, MEMBERS_DEAD, gossip->now_ms);
-            judge_review(gossip, node);
+            judge_reset_timer(gossip, node);
         }
     }
     if (is_waiting && !is_over)
@@ -378,8 +382,8 @@ static void settle(struct gossip *gossip)
     outputs_add(&gossip->outbox, &(struct gossip_output){.kind = GOSSIP_SETTLED});
 }
 
-// In a small fragment the number of accusers that are needed falls as others become suspect.
-static void reconsider(struct gossip *gossip)
+// Recomputes how many accusers are needed. In a small partition the number falls as members become suspect.
+static void recount_accusers(struct gossip *gossip)
 {
     size_t trusted = 0;
     gossip->unheard_count = 0;
@@ -394,7 +398,7 @@ static void reconsider(struct gossip *gossip)
     gossip->needed = needed;
     for (size_t i = 0; i < gossip->members.count; i++)
         if (gossip->members.nodes[i]->state == MEMBERS_SUSPECT)
-            judge_review(gossip, gossip->members.nodes[i]);
+            judge_reset_timer(gossip, gossip->members.nodes[i]);
 }
 
 void judge_tick(struct gossip *gossip)
@@ -402,7 +406,7 @@ void judge_tick(struct gossip *gossip)
     struct timers_entry *first;
     if (gossip->members.change_count != gossip->considered) {
         gossip->considered = gossip->members.change_count;
-        reconsider(gossip);
+        recount_accusers(gossip);
     }
     while ((first = timers_first(&gossip->members.timers)) && first->due_ms <= gossip->now_ms)
         node_due(gossip, CONTAINER_OF(first, struct members_node, timer));
@@ -415,7 +419,7 @@ void judge_tick(struct gossip *gossip)
     }
     introducer_tick(gossip);
     if (!gossip->is_settled)
-        settle(gossip);
+        check_settled(gossip);
 }
 
 uint64_t judge_deadline_ms(const struct gossip *gossip)
@@ -430,27 +434,27 @@ uint64_t judge_deadline_ms(const struct gossip *gossip)
 
 void judge_late(struct gossip *gossip)
 {
-    probe_excuse(&gossip->probe, gossip->now_ms);
-    relay_forgive(&gossip->relays);
+    probe_extend(&gossip->probe, gossip->now_ms);
+    relay_cancel_all(&gossip->relays);
 }
 
-static void forgive(struct gossip *gossip)
+static void cancel_probes(struct gossip *gossip)
 {
-    probe_forgive(&gossip->probe, gossip->now_ms);
-    relay_forgive(&gossip->relays);
+    probe_cancel_all(&gossip->probe, gossip->now_ms);
+    relay_cancel_all(&gossip->relays);
 }
 
 void judge_moved(struct gossip *gossip)
 {
-    forgive(gossip); // what is under way asks for an answer to where we were
+    cancel_probes(gossip); // replies to pending probes would go to our old address
     for (size_t i = 0; i < gossip->members.count; i++)
         gossip->members.nodes[i]->is_behind = !members_is_self(&gossip->members, gossip->members.nodes[i]);
-    check_everybody(gossip);
+    check_all(gossip);
 }
 
 void judge_gap(struct gossip *gossip)
 {
-    forgive(gossip);
+    cancel_probes(gossip);
     gossip->woke_ms = gossip->now_ms;
     judge_start(gossip);
     mismatch_restart(&gossip->mismatch);
@@ -458,11 +462,11 @@ void judge_gap(struct gossip *gossip)
         struct members_node *node = gossip->members.nodes[i];
         if (members_is_self(&gossip->members, node) || !members_is_live(node))
             continue;
-        members_unhear(&gossip->members, node, gossip->now_ms);
+        members_unconfirm(&gossip->members, node, gossip->now_ms);
         node->accusing = false;
         timers_remove(&gossip->members.timers, &node->timer);
         if (node->state == MEMBERS_SUSPECT)
-            node->state_ms = gossip->now_ms; // its clock starts again: it may have spoken while we slept
-        judge_review(gossip, node);
+            node->state_ms = gossip->now_ms; // restart the timer; a refutation may have been missed
+        judge_reset_timer(gossip, node);
     }
 }

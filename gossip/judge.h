@@ -1,10 +1,10 @@
-// judge.h - from silence to death and back: who is accused, of whom it is enough, and who is innocent.
+// judge.h - the failure detector: turns failed probes into suspicions, and suspicions into deaths.
 //
-// A failed probe of somebody who had answered before becomes a signed suspicion, told to everybody and
-// to the accused, who refutes it with a new incarnation. Every node that knows of it runs the clock of
-// gossip/suspicion.h; when it has run out the member is dead here. A failed probe of somebody never
-// heard accuses nobody: after three of them the name counts as dead, quietly, until it answers.
-// After a gap all of this begins anew: nobody is heard, no accusation is made before an answer.
+// When a probe of a member that has answered before fails, this node signs a suspicion and sends it to all
+// members, including the suspect, which can refute it with a new incarnation. Each node runs its own
+// suspicion timer (gossip/suspicion.h) and marks the member dead when it expires. A member that has never
+// answered is not suspected; after three failed probes it is marked dead locally until it answers. After this
+// process was suspended, every member counts as never having answered.
 #ifndef GOSSIP_JUDGE_H
 #define GOSSIP_JUDGE_H
 
@@ -14,52 +14,52 @@
 struct gossip;
 
 enum {
-    JUDGE_SILENCES_MAX = 3,     // unanswered probes until a name counts as dead
-    JUDGE_ISOLATED_COUNT = 3,   // probes in a row without any ack: we may be the one who is cut off
-    JUDGE_CHECK_SPREAD_MS = 20, // per member: so much time to check all of them
+    JUDGE_SILENCES_MAX = 3,     // failed probes before a member that never answered is marked dead
+    JUDGE_ISOLATED_COUNT = 3,   // after this many failed probes in a row, this node may be cut off
+    JUDGE_CHECK_SPREAD_MS = 20, // time per member over which checks of all members are spread
     JUDGE_CHECK_SPREAD_MS_MAX = 10000,
-    JUDGE_FRESH = 3,            // intervals: an ack that is no older is told on
-    JUDGE_FRESH_RUSH = 10,      // while many start, all that is heard is late
-    JUDGE_REFUTE_MS = 200,      // between two refutations
-    JUDGE_UNREAD_MS = 250,      // after a gap: what is read now may have lain here since before
-    JUDGE_LARGE_LOSSES_MAX = 3, // large pings that only a small one after them was answered for
+    JUDGE_FRESH = 3,            // maximum age, in probe intervals, of an ack that is vouched for
+    JUDGE_FRESH_STARTUP = 10,   // the same limit during bootstrap, when everything is slower
+    JUDGE_REFUTE_MS = 200,      // minimum interval between refutations
+    JUDGE_UNREAD_MS = 250,      // packets read this soon after a suspension may be stale
+    JUDGE_LARGE_LOSSES_MAX = 3, // lost large pings before the path is assumed to have a small MTU
 };
 
-#define JUDGE_NARROW_MS    (UINT64_C(600) * 1000)  // small packets only; then a large one is tried again
-#define JUDGE_LONG_DEAD_MS (UINT64_C(3600) * 1000) // tried ten times less from here on
+#define JUDGE_SMALL_MTU_MS (UINT64_C(600) * 1000)  // how long to send only small packets before retrying
+#define JUDGE_LONG_DEAD_MS (UINT64_C(3600) * 1000) // members dead for longer are probed a tenth as often
 
-struct judge_ack { // an ack to me
+struct judge_ack { // an ack received for one of our pings
     struct probe_success ping;
     int64_t peer_wall_ms;
-    bool is_doubted; // by whose clock it is
+    bool is_doubted; // the peer does not trust its own clock
 };
 
 void judge_start(struct gossip *gossip);
-// How long whoever is not heard yet may take to answer, before nobody waits for it any more.
+// Returns the grace period in which a member that has not been heard from may still answer.
 uint64_t judge_patience_ms(const struct gossip *gossip);
-// Sets the clock of a member whose state or claims changed.
-void judge_review(struct gossip *gossip, struct members_node *node);
-// To be checked now instead of when its turn comes; `at`: there, NULL: where it is best known.
+// Resets a member's timer after its state or claims changed.
+void judge_reset_timer(struct gossip *gossip, struct members_node *node);
+// Probes a member immediately, at address `at`, or at its best known address if `at` is NULL.
 void judge_check(struct gossip *gossip, struct members_node *node, const struct address *at);
 void judge_acked(struct gossip *gossip, struct members_node *node, const struct judge_ack *ack);
-// An ack over a stream to a ping that left at sent_ms: it lives, but nothing is known of where and how fast
-// its datagrams are.
+// Handles an ack over a stream for a ping sent at sent_ms. It proves liveness but gives no UDP address or
+// round-trip time.
 void judge_stream_acked(struct gossip *gossip, struct members_node *node, uint64_t sent_ms);
-// It sent something of its own accord, for this process of ours: so it was answered since our start or the
-// last gap, and is there. That spares the fleet half of all pings when everybody starts at once.
-void judge_spoke(struct gossip *gossip, struct members_node *node);
-// How old an ack may be that somebody else is told of.
+// Counts a packet from a member as proof of life, since it required a session with this process. This halves
+// the number of pings when the whole fleet starts at once.
+void judge_on_packet(struct gossip *gossip, struct members_node *node);
+// Returns the maximum age of an ack that may be vouched for.
 uint64_t judge_fresh_ms(const struct gossip *gossip);
-// `from`, who counts if it was heard, knows of an ack `age_ms` ago.
+// Handles a report by `from` that `node` sent an ack `age_ms` ago. Ignored unless `from` is trusted.
 void judge_vouched(struct gossip *gossip, struct members_node *node, const struct node_id *from,
                    uint64_t age_ms);
-// Has our word against it signed.
+// Emits a request to sign a suspicion of `node`.
 void judge_sign_suspicion(struct gossip *gossip, const struct members_node *node);
-// Takes what the action owns.
+// Handles a failed probe and frees the action's buffers.
 void judge_failed(struct gossip *gossip, struct probe_action *action);
-// Somebody says that we are suspect.
-void judge_refute(struct gossip *gossip, const struct node_id *teller);
-// What is due at this time.
+// Schedules a new alive record to refute a suspicion received from `sender`.
+void judge_refute(struct gossip *gossip, const struct node_id *sender);
+// Runs expired timers and periodic work.
 void judge_tick(struct gossip *gossip);
 uint64_t judge_deadline_ms(const struct gossip *gossip);
 void judge_late(struct gossip *gossip);

@@ -4,7 +4,7 @@
 
 #include "proto/sorted.h"
 
-// From the row's state to the column's; see the drawing in the header.
+// Allowed state transitions, indexed [from][to]. See the diagram in members.h.
 static const bool allowed[MEMBERS_STATE_COUNT][MEMBERS_STATE_COUNT] = {
     [MEMBERS_ALIVE] = {[MEMBERS_SUSPECT] = true, [MEMBERS_DEAD] = true, [MEMBERS_LEFT] = true},
     [MEMBERS_SUSPECT] = {[MEMBERS_ALIVE] = true, [MEMBERS_DEAD] = true, [MEMBERS_LEFT] = true},
@@ -74,7 +74,7 @@ void members_remove(struct members *members, struct members_node *node)
     assert(found);
     members_touch(members, node);
     members->in_state[node->state]--;
-    members->print -= node->print;
+    members->digest -= node->digest;
     timers_remove(&members->timers, &node->timer);
     SORTED_REMOVE(members->nodes, members->count, at);
     node_free(node);
@@ -132,12 +132,12 @@ void members_move(struct members *members, struct members_node *node, enum membe
     if (!node->heard)
         node->unheard_ms = now_ms;
     if (state == MEMBERS_DEAD || state == MEMBERS_LEFT)
-        members_unhear(members, node, now_ms);
+        members_unconfirm(members, node, now_ms);
     members_touch(members, node);
 }
 
-void members_hear(struct members *members, struct members_node *node, uint64_t at_ms, bool direct,
-                  uint64_t now_ms)
+void members_confirm(struct members *members, struct members_node *node, uint64_t at_ms, bool direct,
+                     uint64_t now_ms)
 {
     bool was_heard = node->heard;
     node->unanswered = 0;
@@ -152,7 +152,7 @@ void members_hear(struct members *members, struct members_node *node, uint64_t a
         members_touch(members, node);
 }
 
-void members_unhear(struct members *members, struct members_node *node, uint64_t now_ms)
+void members_unconfirm(struct members *members, struct members_node *node, uint64_t now_ms)
 {
     bool was_heard = node->heard;
     node->unheard_ms = now_ms;
@@ -163,7 +163,7 @@ void members_unhear(struct members *members, struct members_node *node, uint64_t
         members_touch(members, node);
 }
 
-static uint64_t node_print(const struct members_node *node)
+static uint64_t node_digest(const struct members_node *node)
 {
     struct hasher hasher;
     if (!members_is_live(node) || !node->record.size)
@@ -187,9 +187,9 @@ static uint64_t node_print(const struct members_node *node)
 
 void members_touch(struct members *members, struct members_node *node)
 {
-    uint64_t print = node_print(node);
-    members->print += print - node->print; // a sum, so the order of arrival does not matter
-    node->print = print;
+    uint64_t digest = node_digest(node);
+    members->digest += digest - node->digest; // a sum, so the order of updates does not matter
+    node->digest = digest;
     members->change_count++;
     if (node->changed)
         return;
@@ -211,7 +211,7 @@ bool members_next_change(struct members *members, struct node_id *ret_id)
 struct packet_fingerprint members_fingerprint(const struct members *members)
 {
     struct packet_fingerprint fingerprint;
-    bytes_store(members->print, fingerprint.b, sizeof fingerprint.b);
+    bytes_store(members->digest, fingerprint.b, sizeof fingerprint.b);
     return fingerprint;
 }
 

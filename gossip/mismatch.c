@@ -13,7 +13,7 @@ static bool is_different(enum gossip_what what, const struct packet_summary *our
         return !packet_fingerprint_equal(&ours->members, &theirs->members);
     case GOSSIP_TABLE:
         return !packet_fingerprint_equal(&ours->table, &theirs->table);
-    case GOSSIP_AUTHORITY: // when they are behind, they will notice
+    case GOSSIP_AUTHORITY: // a peer that is behind starts the sync itself
         return theirs->authority_number > ours->authority_number ||
                (theirs->authority_number == ours->authority_number &&
                 !packet_fingerprint_equal(&ours->authority_head, &theirs->authority_head));
@@ -28,7 +28,7 @@ static void mismatch_equal(struct gossip *gossip, const struct node_id *peer, en
     struct mismatch *mismatch = &gossip->mismatch;
     mismatch->kinds[what].was_equal = true;
     mismatch->kinds[what].backoff_ms = 0;
-    // An ack tells that it was equal when the ping left.
+    // An ack only proves equality as of when the ping was sent, so ignore it right after a change.
     if (what == GOSSIP_TABLE && gossip->now_ms >= mismatch->changed_ms + GOSSIP_ROUND_MS &&
         !gossip_is_shared(gossip))
         mismatch->holder = *peer;
@@ -39,10 +39,11 @@ static void mismatch_report(struct gossip *gossip, const struct node_id *peer, e
     struct mismatch *mismatch = &gossip->mismatch;
     bool is_too_early =
         introducer_left_ms(gossip) &&
-        !introducer_is(gossip, members_find(&gossip->members, peer)); // it just starts as well
+        !introducer_is(gossip, members_find(&gossip->members, peer)); // that peer is still starting too
     if (gossip->now_ms < mismatch->kinds[what].next_ms || is_too_early)
         return;
-    bool is_starting = gossip->now_ms - gossip->started_ms < GOSSIP_STARTING_MS; // each helps a little
+    // No backoff at startup, when each sync makes progress
+    bool is_starting = gossip->now_ms - gossip->started_ms < GOSSIP_STARTING_MS;
     uint64_t backoff_ms = is_starting ? 0 : 2 * mismatch->kinds[what].backoff_ms;
     backoff_ms = MAX_OF(backoff_ms, (uint64_t)MISMATCH_BACKOFF_MS_MIN);
     backoff_ms = MIN_OF(backoff_ms, (uint64_t)MISMATCH_BACKOFF_MS_MAX);
@@ -53,7 +54,8 @@ static void mismatch_report(struct gossip *gossip, const struct node_id *peer, e
                 &(struct gossip_output){.kind = GOSSIP_DIFFERS, .node = *peer, .what = what});
 }
 
-// True when the difference with this peer has lasted; else remembers to look again.
+// Returns true if the mismatch with this peer has persisted. Otherwise schedules a second check if none is
+// pending.
 static bool has_lasted(struct gossip *gossip, const struct node_id *peer)
 {
     struct mismatch *mismatch = &gossip->mismatch;
@@ -61,7 +63,7 @@ static bool has_lasted(struct gossip *gossip, const struct node_id *peer)
         mismatch->has_peer = true;
         mismatch->peer = *peer;
         mismatch->first_ms = gossip->now_ms;
-        mismatch->look_ms = gossip->now_ms + MISMATCH_LASTS_MS;
+        mismatch->recheck_ms = gossip->now_ms + MISMATCH_LASTS_MS;
         return false;
     }
     return node_id_equal(&mismatch->peer, peer) && gossip->now_ms >= mismatch->first_ms + MISMATCH_LASTS_MS;
@@ -92,7 +94,7 @@ void mismatch_compare(struct gossip *gossip, const struct node_id *peer, const s
 void mismatch_tick(struct gossip *gossip)
 {
     struct mismatch *mismatch = &gossip->mismatch;
-    if (!mismatch->has_peer || gossip->now_ms < mismatch->look_ms)
+    if (!mismatch->has_peer || gossip->now_ms < mismatch->recheck_ms)
         return;
     struct members_node *node = members_find(&gossip->members, &mismatch->peer);
     bool is_over = gossip->now_ms >= mismatch->first_ms + 3 * MISMATCH_LASTS_MS;
@@ -100,14 +102,14 @@ void mismatch_tick(struct gossip *gossip)
         mismatch->has_peer = false;
         return;
     }
-    mismatch->look_ms = gossip->now_ms + MISMATCH_LASTS_MS;
-    node->is_on_trial = !node->narrow_ms; // perhaps what it missed was too large to arrive
+    mismatch->recheck_ms = gossip->now_ms + MISMATCH_LASTS_MS;
+    node->is_mtu_test = !node->small_mtu_ms; // the peer may have missed rumors because of a small MTU
     judge_check(gossip, node, NULL);
 }
 
 uint64_t mismatch_deadline_ms(const struct mismatch *mismatch)
 {
-    return mismatch->has_peer ? mismatch->look_ms : UINT64_MAX;
+    return mismatch->has_peer ? mismatch->recheck_ms : UINT64_MAX;
 }
 
 void mismatch_restart(struct mismatch *mismatch)

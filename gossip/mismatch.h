@@ -1,40 +1,41 @@
-// mismatch.h - when a peer has something else than we have, and whether that is worth a repair.
+// mismatch.h - compares digests with peers and decides when to start anti-entropy.
 //
-// While news travels, summaries differ for a moment; a repair then would be waste. So a difference
-// counts when it is still there at a second look at the same peer, and reports back off while they
-// do not help. A node that has just started, and was never equal to anybody, asks at once; so does one that
-// asked a moment ago, for who answered may have lacked the same. The authority log only grows, so who is
-// behind knows at once that it is.
+// Digests differ briefly while a rumor spreads, and syncing then would be wasteful. A mismatch is therefore
+// reported only if a second check of the same peer confirms it, with exponential backoff while it persists.
+// It is reported immediately if this node has not matched any peer since starting, or has just synced (that
+// peer may have been missing the same records). The authority log only grows, so a node that is behind on it
+// also syncs immediately.
 #ifndef GOSSIP_MISMATCH_H
 #define GOSSIP_MISMATCH_H
 
 #include "gossip/gossip.h"
 
 enum {
-    MISMATCH_LASTS_MS = 1500, // until the second look
-    MISMATCH_ASKED_MS = 3000, // after a report, the next difference counts at once
+    MISMATCH_LASTS_MS = 1500, // delay before the second check
+    MISMATCH_ASKED_MS = 3000, // a mismatch this soon after a report is reported immediately
     MISMATCH_BACKOFF_MS_MIN = 500,
     MISMATCH_BACKOFF_MS_MAX = 60000,
 };
 
 struct mismatch {
     struct {
-        bool was_equal;      // to anybody, since the start or the last gap
-        uint64_t next_ms;    // no report before
-        uint64_t asked_ms;   // the last report; 0: none
-        uint64_t backoff_ms; // 0: none yet
+        bool was_equal;      // some peer has matched since the start or the last suspension
+        uint64_t next_ms;    // earliest time for the next report
+        uint64_t asked_ms;   // time of the last report, or 0 if none
+        uint64_t backoff_ms; // current backoff, or 0 if none
     } kinds[GOSSIP_WHAT_COUNT];
-    struct node_id holder; // who was last seen to have our table; zero: nobody
-    uint64_t changed_ms;   // when that was changed last
-    struct node_id peer;   // to be looked at again
+    struct node_id holder; // a peer known to have our current job table, or zero
+    uint64_t changed_ms;   // time at which our job table last changed
+    struct node_id peer;   // the peer to check again
     bool has_peer;
-    uint64_t first_ms; // when it was found to differ
-    uint64_t look_ms;  // when to look again
+    uint64_t first_ms;   // time at which the mismatch with `peer` was first seen
+    uint64_t recheck_ms; // time of the next check
 };
 
-// `theirs` NULL: equal to ours.
+// Compares a peer's digests with ours and reports lasting mismatches. `theirs` is NULL if the peer found them
+// equal.
 void mismatch_compare(struct gossip *gossip, const struct node_id *peer, const struct packet_summary *theirs);
-// Looks again where it is time.
+// Probes the mismatched peer again when its second check is due.
 void mismatch_tick(struct gossip *gossip);
 uint64_t mismatch_deadline_ms(const struct mismatch *mismatch);
 void mismatch_restart(struct mismatch *mismatch);

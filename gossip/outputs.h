@@ -1,4 +1,4 @@
-// outputs.h - outputs waiting to be pulled, first in, first out.
+// outputs.h - FIFO queue of gossip outputs waiting for the caller.
 #ifndef GOSSIP_OUTPUTS_H
 #define GOSSIP_OUTPUTS_H
 
@@ -6,7 +6,7 @@
 
 struct outputs_entry {
     struct gossip_output output;
-    struct buffer data; // owned; what output.data shows
+    struct buffer data; // owned; backs output.data
 };
 
 struct outputs {
@@ -14,11 +14,11 @@ struct outputs {
     size_t count;
     size_t capacity;
     size_t next;
-    struct buffer shown; // owned: the data of the output handed out last
+    struct buffer shown; // owned; data of the output returned last
 };
 
 void outputs_deinit(struct outputs *outbox);
-// Copies output->data.
+// Appends an output, copying output->data.
 void outputs_add(struct outputs *outbox, const struct gossip_output *output);
 bool outputs_next(struct outputs *outbox, struct gossip_output *ret_output);
 

@@ -92,8 +92,8 @@ void probe_cancel_elsewhere(struct probe *probe, const struct node_id *target, c
         pending_drop(probe, pending);
 }
 
-// Who sleeps between its own probes answers late; both phases together fit into one interval, the longer
-// of ours and its own.
+// Returns the longer of our probe interval and the member's, since a member that sleeps between probes
+// answers late. Both phases must fit into it.
 static uint64_t interval_ms(const struct probe *probe, const struct members_node *node)
 {
     return MAX_OF(probe->interval_ms, members_interval_ms(node));
@@ -126,7 +126,8 @@ static uint64_t indirect_ms(const struct probe *probe, const struct members_node
     return MIN_OF(wait_ms, interval_ms(probe, node) / 2) + PROBE_LAG_FACTOR * probe->lag_ms;
 }
 
-// A contact that met with silence must not keep us from asking when there is a new reason to.
+// Returns true if a probe of `target` is pending. An unanswered contact is dropped so that it does not block
+// a new probe.
 static bool is_busy(struct probe *probe, const struct node_id *target, uint64_t now_ms)
 {
     struct probe_pending *pending = find_target(probe, target);
@@ -159,7 +160,7 @@ void probe_start(struct probe *probe, struct members_node *node, enum probe_kind
     action_add(probe, pending, PROBE_PING)->address = address;
 }
 
-// Three heard members at random, without the target.
+// Picks up to three random trusted members, other than the target, as helpers.
 static void choose_helpers(struct probe *probe, struct probe_pending *pending)
 {
     size_t seen = 0;
@@ -175,8 +176,8 @@ static void choose_helpers(struct probe *probe, struct probe_pending *pending)
     pending->helper_count = MIN_OF(seen, (size_t)PROBE_HELPER_COUNT);
 }
 
-// The ping is repeated elsewhere, in case the address is the trouble: where the member last spoke from, which
-// it may not know itself (a tunnel, address translation), else at the next one it told of.
+// Repeats the ping at another address: the source of the member's last datagram (which may differ because of
+// NAT or a tunnel), else its next advertised address.
 static void ping_again(struct probe *probe, struct probe_pending *pending, const struct members_node *node)
 {
     struct address address = node->source;
@@ -190,7 +191,7 @@ static void ping_again(struct probe *probe, struct probe_pending *pending, const
     struct probe_action *action = action_add(probe, pending, PROBE_PING);
     action->address = address;
     action->sequence = pending->small_sequence;
-    action->is_again = true;
+    action->is_retry = true;
 }
 
 static void ping_over_stream(struct probe *probe, struct probe_pending *pending, uint64_t now_ms)
@@ -230,7 +231,7 @@ static void ask_helpers(struct probe *probe, struct probe_pending *pending, uint
     ping_over_stream(probe, pending, now_ms);
 }
 
-static void give_up(struct probe *probe, struct probe_pending *pending)
+static void fail_probe(struct probe *probe, struct probe_pending *pending)
 {
     if (pending->streamed_ms)
         probe->late[probe->late_next++ % PROBE_LATE_COUNT_MAX] =
@@ -239,7 +240,7 @@ static void give_up(struct probe *probe, struct probe_pending *pending)
     action->probe = pending->kind;
     memcpy(action->suspicions, pending->suspicions, sizeof action->suspicions);
     action->suspicion_count = pending->suspicion_count;
-    pending->suspicion_count = 0; // the action owns them
+    pending->suspicion_count = 0; // ownership has moved to the action
     pending_drop(probe, pending);
 }
 
@@ -253,7 +254,7 @@ static void time_out(struct probe *probe, uint64_t now_ms)
             ask_helpers(probe, pending, now_ms);
             i++;
         } else {
-            give_up(probe, pending);
+            fail_probe(probe, pending);
         }
     }
 }
@@ -290,13 +291,13 @@ static void probe_one(struct probe *probe, struct probe_time time)
     for (;;) {
         if (probe->order_next == probe->order_count) {
             if (began)
-                return; // nobody to ask
+                return; // there is no member to probe
             begin_round(probe);
             began = true;
             continue;
         }
         struct members_node *node = members_find(probe->members, &probe->order[probe->order_next++]);
-        // Members not heard yet are on a schedule of their own (gossip/judge.h).
+        // Unconfirmed members are probed on a separate schedule (gossip/judge.h).
         if (!node || !members_is_counted(node) || members_is_self(probe->members, node) ||
             probe_is_pending(probe, &node->id))
             continue;
@@ -312,7 +313,7 @@ void probe_tick(struct probe *probe, struct probe_time time)
         return;
     probe_one(probe, time);
     probe->next_ms += probe->interval_ms;
-    if (probe->next_ms <= time.now_ms) // we were away: no catching up
+    if (probe->next_ms <= time.now_ms) // skip the probes missed during a suspension
         probe->next_ms = time.now_ms + probe->interval_ms;
 }
 
@@ -324,18 +325,18 @@ uint64_t probe_deadline_ms(const struct probe *probe)
     return deadline_ms;
 }
 
-void probe_excuse(struct probe *probe, uint64_t now_ms)
+void probe_extend(struct probe *probe, uint64_t now_ms)
 {
     for (size_t i = 0; i < probe->pending_count; i++) {
         struct probe_pending *pending = &probe->pending[i];
         const struct members_node *node = members_find(probe->members, &pending->target);
-        if (node && now_ms - pending->sent_ms < PROBE_EXCUSE_MS)
+        if (node && now_ms - pending->sent_ms < PROBE_EXTEND_MS)
             pending->deadline_ms = now_ms + (pending->is_indirect ? indirect_ms(probe, node)
                                                                   : direct_ms(probe, node, pending->kind));
     }
 }
 
-void probe_forgive(struct probe *probe, uint64_t now_ms)
+void probe_cancel_all(struct probe *probe, uint64_t now_ms)
 {
     while (probe->pending_count)
         pending_drop(probe, &probe->pending[probe->pending_count - 1]);
@@ -351,7 +352,7 @@ void probe_send_failed(struct probe *probe, const struct node_id *target, uint64
         pending->deadline_ms = now_ms;
 }
 
-void probe_note_large(struct probe *probe, uint32_t sequence)
+void probe_mark_large(struct probe *probe, uint32_t sequence)
 {
     struct probe_pending *pending = find_sequence(probe, sequence);
     if (pending)

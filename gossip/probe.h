@@ -1,22 +1,18 @@
-// probe.h - asking members whether they are alive: whom, when, and with whose help.
+// probe.h - SWIM probing: direct pings, indirect pings through helpers, and a stream fallback.
 //
-// One member per interval, round robin over a shuffled list, so that everybody is asked within 2 N - 1
-// intervals (SWIM, Das et al. 2002, section 4.3). A probe is a ping; if it stays unanswered for the time
-// this peer usually takes, three others are asked to ping it, and it is pinged again where it last spoke
-// from or at its next address, with a small packet, and over a stream, which gets through where datagrams are
-// lost or blocked. An ack from it or through a helper ends the probe well; silence until the end is a
-// failure, which somebody else judges (gossip/judge.h). Helpers that were met with silence too send back
-// their own signed suspicion; it is kept here and counts only if the probe fails. A stream may have to be
-// opened first, so its ack counts for a while after the probe failed: it proves that the member lived when
-// the ping left.
-// Whoever has never answered may just be starting, together with many others: its first silence costs it and
-// us one more ping and no more than that. A loop that is late itself waits longer for others, who may be on
-// the same busy machine.
+// One member is probed per interval, in shuffled round-robin order, so each is probed within 2 N - 1
+// intervals (Das et al. 2002, section 4.3). If the ping times out, three helpers are asked to ping the
+// target. The ping is also repeated as a small packet to another address, and over a stream in case UDP is
+// blocked. Any ack ends the probe; otherwise the failure goes to the failure detector (gossip/judge.h).
+// Helpers that get no answer return a signed suspicion, which is used only if the probe fails. A stream may
+// first have to connect, so its ack is still accepted for a while after the failure.
+// A member that has never answered may still be starting, so its first timeout causes only one more ping.
+// When the local event loop lags, timeouts are extended, since peers may share the busy machine.
 //
-// Besides the round there are checks (of members not heard yet, moved, or in doubt), which go the same
-// way at once, and contacts of dead members, which are one ping only.
+// Besides the regular round there are checks (immediate probes of unconfirmed, moved or doubtful members) and
+// contacts (a single ping to a dead member).
 //
-// Sans I/O: what is to be sent and what failed is pulled out with probe_next.
+// The module does no I/O: probe_next returns the packets to send and the failures.
 #ifndef GOSSIP_PROBE_H
 #define GOSSIP_PROBE_H
 
@@ -25,13 +21,13 @@
 
 enum {
     PROBE_HELPER_COUNT = 3,
-    PROBE_TIMEOUT_MS_MIN = 100, // of a direct ping, however fast the peer usually is
+    PROBE_TIMEOUT_MS_MIN = 100, // lower bound of the direct ping timeout
     PROBE_INDIRECT_MS_MIN = 300,
     PROBE_PENDING_COUNT_MAX = 4096,
-    PROBE_LATE_COUNT_MAX = 16, // pings over streams whose probe is over
-    PROBE_LAG_FACTOR = 8,      // so many times our own lag is added to what others are allowed
-    PROBE_LAG_HALF_MS = 1000,  // a lag that does not come again counts half after this time
-    PROBE_EXCUSE_MS = 10000,   // who is always late has to judge others all the same
+    PROBE_LATE_COUNT_MAX = 16, // stream pings remembered after their probe failed
+    PROBE_LAG_FACTOR = 8,      // timeouts are extended by this multiple of the local event loop lag
+    PROBE_LAG_HALF_MS = 1000,  // half-life of a recorded lag
+    PROBE_EXTEND_MS = 10000,   // older probes are not extended, so a lagging node still detects failures
 };
 
 enum probe_kind { PROBE_ROUND, PROBE_CHECK, PROBE_CONTACT };
@@ -39,17 +35,17 @@ enum probe_kind { PROBE_ROUND, PROBE_CHECK, PROBE_CONTACT };
 struct probe_pending {
     struct node_id target;
     enum probe_kind kind;
-    uint32_t sequence, small_sequence; // of the first ping, and of the one that repeats it
-    bool is_large;                     // the first one was, as packets go
-    bool is_indirect;                  // helpers were asked
-    uint64_t streamed_ms;              // it was pinged over a stream; 0: not
+    uint32_t sequence, small_sequence; // sequence numbers of the first ping and of the retry
+    bool is_large;                     // the first ping exceeded PACKET_SMALL_SIZE_MAX
+    bool is_indirect;                  // the probe is in its indirect phase
+    uint64_t streamed_ms;              // time of the ping over a stream, or 0 if none was sent
     uint64_t sent_ms;
     int64_t sent_wall_ms;
-    uint64_t deadline_ms; // of the direct phase, then of the whole
+    uint64_t deadline_ms; // end of the current phase (direct or indirect)
     struct address pinged[2];
     struct node_id helpers[PROBE_HELPER_COUNT];
     size_t helper_count;
-    struct buffer suspicions[PROBE_HELPER_COUNT]; // owned envelopes, from nacks
+    struct buffer suspicions[PROBE_HELPER_COUNT]; // owned; signed suspicions from the helpers' NACKs
     size_t suspicion_count;
 };
 
@@ -58,13 +54,13 @@ enum probe_action_kind { PROBE_PING, PROBE_ASK, PROBE_STREAM, PROBE_FAILED };
 struct probe_action {
     enum probe_action_kind kind;
     struct node_id target;
-    struct node_id helper;                        // ASK
-    uint32_t sequence;                            // PING, ASK, STREAM
-    uint16_t wait_ms;                             // ASK
-    struct address address;                       // PING
-    bool is_again;                                // PING: a repetition, which is to be small
-    enum probe_kind probe;                        // FAILED
-    struct buffer suspicions[PROBE_HELPER_COUNT]; // FAILED: owned by who takes the action
+    struct node_id helper;                        // for PROBE_ASK
+    uint32_t sequence;                            // for PROBE_PING, PROBE_ASK and PROBE_STREAM
+    uint16_t wait_ms;                             // for PROBE_ASK: how long we wait for the helper
+    struct address address;                       // for PROBE_PING
+    bool is_retry;                                // for PROBE_PING: this is the retry and must be small
+    enum probe_kind probe;                        // for PROBE_FAILED: kind of the failed probe
+    struct buffer suspicions[PROBE_HELPER_COUNT]; // for PROBE_FAILED; the caller must free them
     size_t suspicion_count;
 };
 
@@ -79,16 +75,16 @@ struct probe {
     struct random *random;   // borrowed
     uint64_t interval_ms;
     uint32_t sequence;
-    uint64_t lag_ms, lag_since_ms; // how late this loop was lately
-    uint64_t next_ms;              // when the next of the round is due
-    struct node_id *order;         // owned: the round
+    uint64_t lag_ms, lag_since_ms; // recent event loop lag, and when it was recorded
+    uint64_t next_ms;              // time of the next round-robin probe
+    struct node_id *order;         // owned; shuffled probe order of the current round
     size_t order_count;
     size_t order_capacity;
     size_t order_next;
     struct probe_pending *pending; // owned
     size_t pending_count;
     size_t pending_capacity;
-    struct probe_late late[PROBE_LATE_COUNT_MAX]; // a ring
+    struct probe_late late[PROBE_LATE_COUNT_MAX]; // ring buffer
     size_t late_next;
     struct probe_action *actions; // owned
     size_t action_count;
@@ -105,59 +101,60 @@ struct probe_time {
     int64_t wall_ms;
 };
 
-// Begins what is due and gives up what is overdue.
+// Starts the next round-robin probe if it is due, and handles timeouts.
 void probe_tick(struct probe *probe, struct probe_time time);
 uint64_t probe_deadline_ms(const struct probe *probe);
-// How long this peer may be silent after a ping before it is doubted.
+// Returns the timeout of a direct ping to this member.
 uint64_t probe_timeout_ms(const struct probe *probe, const struct members_node *node);
-// Probes one member now, unless a probe of it is under way or there is no address for it. `at`: there, NULL:
-// where it is best known.
+// Probes a member now, at address `at`, or at its best known address if `at` is NULL. Does nothing if a probe
+// is pending or no address is known.
 void probe_start(struct probe *probe, struct members_node *node, enum probe_kind kind, struct probe_time time,
                  const struct address *at);
-// Whatever is under way was for a process that is gone.
+// Cancels the pending probe of `target`, for example because the member restarted.
 void probe_cancel(struct probe *probe, const struct node_id *target);
-// It is at this address: a probe that asks it there goes on.
+// Cancels the pending probe of `target` unless it was sent to `address`.
 void probe_cancel_elsewhere(struct probe *probe, const struct node_id *target, const struct address *address);
 bool probe_is_pending(const struct probe *probe, const struct node_id *target);
-// A member was added: it gets a place in the present round.
+// Inserts a new member at a random position in the rest of the current round.
 void probe_insert(struct probe *probe, const struct node_id *id);
-// This loop was so late.
+// Records that the local event loop was `lag_ms` late.
 void probe_lag(struct probe *probe, uint64_t lag_ms, uint64_t now_ms);
-// We are late: what is under way is waited for anew, as its answers may lie here unread; in the first
-// PROBE_EXCUSE_MS of each probe.
-void probe_excuse(struct probe *probe, uint64_t now_ms);
-// We were away: nobody is to blame for what is under way.
-void probe_forgive(struct probe *probe, uint64_t now_ms);
-// A local error: this ping did not leave. Helpers are asked at once.
+// Restarts the timeouts of pending probes after a local delay, since their acks may be waiting unread. Probes
+// older than PROBE_EXTEND_MS are not extended.
+void probe_extend(struct probe *probe, uint64_t now_ms);
+// Cancels all pending probes without reporting failures, for example after a suspension.
+void probe_cancel_all(struct probe *probe, uint64_t now_ms);
+// Reports that a ping could not be sent, so that the indirect phase starts immediately.
 void probe_send_failed(struct probe *probe, const struct node_id *target, uint64_t now_ms);
 
-// The probe of this member that is under way, if any, goes over a stream from the start: it was heard there.
+// Repeats the pending probe of `target`, if any, over a stream. Called when the member pings us that way.
 void probe_stream(struct probe *probe, const struct node_id *target, uint64_t now_ms);
 
 struct probe_success {
     uint64_t sent_ms;
     int64_t sent_wall_ms;
-    struct address pinged; // the address that answered, as far as can be told
-    bool is_large_known;   // the first ping was a large one
-    bool is_large_lost;    // and only the small one after it was answered
+    struct address pinged; // the address that the answered ping was sent to
+    bool is_large_known;   // the first ping was large
+    bool is_large_lost;    // only the small retry was answered
 };
 
-// The ping with this number went out as a large packet.
-void probe_note_large(struct probe *probe, uint32_t sequence);
+// Records that the ping with this sequence number was sent as a large packet.
+void probe_mark_large(struct probe *probe, uint32_t sequence);
 
-// An ack from `from`: true when it answers a ping of ours to it; the probe is over then.
+// Handles an ack. Returns true and ends the probe if the ack matches a pending ping to `from`.
 bool probe_acked(struct probe *probe, const struct node_id *from, uint32_t sequence,
                  struct probe_success *ret_success);
-// An ack over a stream: true when it answers a ping of ours that went that way; a probe under way is over.
+// Handles an ack received over a stream. Returns true, and ends any pending probe, if it matches a stream
+// ping.
 bool probe_stream_acked(struct probe *probe, const struct node_id *from, uint32_t sequence,
                         uint64_t *ret_sent_ms);
-// Helper `from` says that the target answered: true when we had asked it; *ret_target is who is alive.
+// Handles a helper's report of an ack. Returns true and sets *ret_target if we had asked that helper.
 bool probe_relayed(struct probe *probe, const struct node_id *from, uint32_t sequence,
                    struct node_id *ret_target);
-// Helper `from` was met with silence; `suspicion` is its signed word, or empty.
+// Handles a helper's NACK. `suspicion` is the signed suspicion that it carried, or empty.
 void probe_nacked(struct probe *probe, const struct node_id *from, uint32_t sequence, struct bytes suspicion);
 
-// The next thing to do; false when there is none.
+// Pops the next action. Returns false if there is none.
 bool probe_next(struct probe *probe, struct probe_action *ret_action);
 uint32_t probe_next_sequence(struct probe *probe);
 

@@ -5,7 +5,7 @@
 #include <sodium.h>
 #include <string.h>
 
-_Static_assert(RANDOM_SEED_SIZE == crypto_stream_chacha20_KEYBYTES, "a seed is a key");
+_Static_assert(RANDOM_SEED_SIZE == crypto_stream_chacha20_KEYBYTES, "the seed is used as the ChaCha20 key");
 
 void random_init(struct random *random, const uint8_t seed[RANDOM_SEED_SIZE])
 {
@@ -43,7 +43,7 @@ uint64_t random_below(struct random *random, uint64_t bound)
 {
     if (!bound)
         return 0;
-    uint64_t surplus = UINT64_MAX % bound; // numbers from UINT64_MAX - surplus on would favour the small ones
+    uint64_t surplus = UINT64_MAX % bound; // the top values are rejected to avoid modulo bias
     uint64_t value;
     do
         value = random_u64(random);
@@ -51,7 +51,7 @@ uint64_t random_below(struct random *random, uint64_t bound)
     return value % bound;
 }
 
-uint64_t random_place(struct random *random, uint64_t seen, size_t room)
+uint64_t random_place(struct random *random, uint64_t seen, size_t slots)
 {
-    return seen < room ? seen : random_below(random, seen + 1);
+    return seen < slots ? seen : random_below(random, seen + 1);
 }

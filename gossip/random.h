@@ -1,7 +1,7 @@
-// random.h - chance that can be replayed: a stream of numbers from one seed.
+// random.h - a seeded, reproducible random number generator (ChaCha20 keystream).
 //
-// Whom to probe and whom to tell must be unpredictable for other nodes and equal in every replay, so
-// the caller draws 32 bytes of entropy once and all else follows from them (ChaCha20 keystream).
+// Probe and gossip targets must be unpredictable to other nodes but identical in a replay, so they all derive
+// from one 32-byte seed supplied by the caller.
 #ifndef GOSSIP_RANDOM_H
 #define GOSSIP_RANDOM_H
 
@@ -11,18 +11,18 @@ enum { RANDOM_SEED_SIZE = 32 };
 
 struct random {
     uint8_t key[RANDOM_SEED_SIZE];
-    uint64_t block; // number of the next 256 bytes of the stream
+    uint64_t block; // index of the next 256-byte block
     uint8_t pool[256];
-    size_t used; // bytes of the pool handed out
+    size_t used; // bytes of `pool` already consumed
 };
 
 void random_init(struct random *random, const uint8_t seed[RANDOM_SEED_SIZE]);
 uint64_t random_u64(struct random *random);
 void random_fill(struct random *random, void *out, size_t size);
-// Uniform in [0, bound); 0 when bound is 0.
+// Returns a uniform value in [0, bound), or 0 if bound is 0.
 uint64_t random_below(struct random *random, uint64_t bound);
-// Reservoir sampling: which of `room` places the next one takes when `seen` came before it; from `room` on:
-// none.
-uint64_t random_place(struct random *random, uint64_t seen, size_t room);
+// Reservoir sampling: returns the slot for a candidate that has `seen` predecessors. A result of `slots` or
+// more means that it is not selected.
+uint64_t random_place(struct random *random, uint64_t seen, size_t slots);
 
 #endif

@@ -7,7 +7,7 @@
 
 #include <stdlib.h>
 
-enum { SIGNATURE_MS = 1000 }; // a signature that takes longer is not waited for
+enum { SIGNATURE_MS = 1000 }; // how long a NACK waits for a suspicion to be signed
 
 void relay_deinit(struct relays *relays)
 {
@@ -18,31 +18,32 @@ void relay_deinit(struct relays *relays)
 static void relay_report(struct gossip *gossip, const struct relay *relay, enum packet_type type,
                          struct bytes suspicion)
 {
-    struct courier_stop stop = {.node = relay->asker, .address = relay->asker_address};
-    struct packet report = {.type = type, .sequence = relay->asker_sequence};
-    courier_send(gossip, &stop, &report, suspicion);
+    struct courier_target to = {.node = relay->requester, .address = relay->reply_address};
+    struct packet report = {.type = type, .sequence = relay->reply_sequence};
+    courier_send(gossip, &to, &report, suspicion);
 }
 
-// Never less than what is fair to the target: a hasty asker must not collect accusations.
-static uint64_t patience_ms(const struct gossip *gossip, const struct members_node *node, uint64_t wait_ms)
+// Returns the timeout of an indirect ping. It is never below the target's normal timeout, so a requester
+// cannot obtain suspicions by asking for a short one.
+static uint64_t timeout_ms(const struct gossip *gossip, const struct members_node *node, uint64_t wait_ms)
 {
     wait_ms = MIN_OF(MAX_OF(wait_ms, (uint64_t)PROBE_INDIRECT_MS_MIN), gossip->interval_ms) * 4 / 5;
     return node ? MAX_OF(wait_ms, probe_timeout_ms(&gossip->probe, node)) : wait_ms;
 }
 
-void relay_begin(struct gossip *gossip, const struct node_id *asker, const struct address *address,
-                 const struct packet *ask)
+void relay_begin(struct gossip *gossip, const struct node_id *requester, const struct address *address,
+                 const struct packet *request)
 {
     struct relays *relays = &gossip->relays;
     struct relay relay = {
-        .asker = *asker,
-        .asker_address = *address,
-        .asker_sequence = ask->sequence,
-        .target = ask->target,
+        .requester = *requester,
+        .reply_address = *address,
+        .reply_sequence = request->sequence,
+        .target = request->target,
         .ping = {.sent_ms = gossip->now_ms, .sent_wall_ms = gossip->wall_ms},
     };
-    struct members_node *node = members_find(&gossip->members, &ask->target);
-    relay.deadline_ms = gossip->now_ms + patience_ms(gossip, node, ask->wait_ms);
+    struct members_node *node = members_find(&gossip->members, &request->target);
+    relay.deadline_ms = gossip->now_ms + timeout_ms(gossip, node, request->wait_ms);
     if (!node || members_is_self(&gossip->members, node) || !members_address(node, &relay.ping.pinged) ||
         relays->count == RELAY_COUNT_MAX) {
         relay_report(gossip, &relay, PACKET_NACK, (struct bytes){0});
@@ -50,8 +51,8 @@ void relay_begin(struct gossip *gossip, const struct node_id *asker, const struc
     }
     relay.sequence = probe_next_sequence(&gossip->probe);
     *APPEND(relays->items, relays->count, relays->capacity) = relay;
-    struct courier_stop stop = {.node = relay.target, .address = relay.ping.pinged};
-    courier_ping(gossip, &stop, relay.sequence);
+    struct courier_target to = {.node = relay.target, .address = relay.ping.pinged};
+    courier_ping(gossip, &to, relay.sequence);
 }
 
 bool relay_acked(struct gossip *gossip, const struct node_id *from, uint32_t sequence,
@@ -82,7 +83,7 @@ void relay_signed(struct gossip *gossip, const struct node_id *target, struct by
     }
 }
 
-// What we can show against the target: our own word, or one that convinced us.
+// Returns our own suspicion of the target, else a random one from another member, else empty bytes.
 static struct bytes find_accusation(struct gossip *gossip, const struct members_node *node)
 {
     const struct members_accusation *shown = members_find_accusation(node, &gossip->members.self);
@@ -91,7 +92,8 @@ static struct bytes find_accusation(struct gossip *gossip, const struct members_
     return shown ? buffer_view(&shown->envelope) : (struct bytes){0};
 }
 
-// The target was silent towards us. True when the NACK is out, false when it waits for a signature.
+// Handles the timeout of an indirect ping. Returns true if the NACK was sent, false if it is waiting for a
+// signature.
 static bool relay_nack(struct gossip *gossip, struct relay *relay)
 {
     const struct members_node *node = members_find(&gossip->members, &relay->target);
@@ -125,7 +127,7 @@ uint64_t relay_deadline_ms(const struct relays *relays)
     return deadline_ms;
 }
 
-void relay_forgive(struct relays *relays)
+void relay_cancel_all(struct relays *relays)
 {
     relays->count = 0;
 }

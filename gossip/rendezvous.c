@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-// -log2(value / 2^64) in units of 2^-32, for value >= 1: between 0 and 64 * 2^32.
+// Returns -log2(value / 2^64) in units of 2^-32, between 0 and 64 * 2^32. Requires value >= 1.
 static uint64_t negative_log2(uint64_t value)
 {
     int top = 63 - __builtin_clzll(value);
@@ -22,7 +22,8 @@ static uint64_t negative_log2(uint64_t value)
     return whole + (UINT64_C(1) << 32) - fraction;
 }
 
-// weight * 2^48 / divisor, at most UINT64_MAX, in steps that 64 bits have room for: a divisor has 39.
+// Returns weight * 2^48 / divisor, saturating at UINT64_MAX. Divides in 16-bit steps to avoid overflow, as
+// the divisor has up to 39 bits.
 static uint64_t divide(uint32_t weight, uint64_t divisor)
 {
     uint64_t dividend = (uint64_t)weight << 16;

@@ -1,21 +1,21 @@
-// roundtrip.h - how long a peer usually takes to answer, and how long to wait before doubting it.
+// roundtrip.h - round-trip time (RTT) estimation and ping timeouts.
 //
-// Source: RFC 6298 (Jacobson's smoothed mean and deviation). Departures: milliseconds with three bits of
-// fraction, and an answer to a repeated ping is measured from its first sending: too long is harmless
-// here, while no sample at all would never let a slow path be learnt.
+// Follows RFC 6298 (smoothed mean and deviation), in units of 1/8 ms. Unlike in the RFC, an ack to a repeated
+// ping is measured from the first send. Overestimating is harmless here, whereas discarding such samples
+// would never adapt to a slow path.
 #ifndef GOSSIP_ROUNDTRIP_H
 #define GOSSIP_ROUNDTRIP_H
 
 #include "proto/base.h"
 
 struct roundtrip {
-    uint32_t mean_eighths;      // of a millisecond
-    uint32_t deviation_eighths; //
+    uint32_t mean_eighths;      // smoothed RTT in 1/8 ms
+    uint32_t deviation_eighths; // mean deviation in 1/8 ms
     bool known;
 };
 
 void roundtrip_add(struct roundtrip *roundtrip, uint64_t sample_ms);
-// mean + 4 deviations, within [floor_ms, ceiling_ms]; the ceiling while nothing is known.
+// Returns mean + 4 deviations, clamped to [floor_ms, ceiling_ms], or ceiling_ms if there are no samples.
 uint64_t roundtrip_timeout_ms(const struct roundtrip *roundtrip, uint64_t floor_ms, uint64_t ceiling_ms);
 
 #endif

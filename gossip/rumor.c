@@ -24,9 +24,9 @@ static bool is_unsent_urgent(const struct rumor *rumor)
     return rumor->urgent && !rumor->sends;
 }
 
-// The next newer one in the list that it is to stand in; NULL: it is the newest. What is told in one go comes
-// here in order, one behind the other, so the place of the one before is where to begin: from the newest on,
-// thousands would be passed each time.
+// Finds where to insert `rumor`: returns the next newer entry, or NULL if it is the newest. The search starts
+// at the last insertion because rumors are usually relinked in order; starting at the head could pass
+// thousands of entries.
 static struct rumor *find_newer(const struct rumor_list *list, const struct rumor *rumor)
 {
     struct rumor *newest = list->newest, *newer = list->last;
@@ -116,7 +116,7 @@ void rumor_remove(struct rumors *rumors, uint8_t class, const struct hash *key)
 
 void rumor_remove_suspicions(struct rumors *rumors, const struct node_id *target)
 {
-    struct hash key = rumor_key(target, NULL); // before all of them
+    struct hash key = rumor_key(target, NULL); // sorts before all suspicions of the target
     for (;;) {
         size_t place = rumor_place(rumors, RUMOR_SUSPICION, &key);
         if (place == rumors->count || rumors->index[place]->class != RUMOR_SUSPICION ||
@@ -159,8 +159,8 @@ struct hash rumor_key(const struct node_id *about, const struct node_id *by)
     return key;
 }
 
-// The one that has been told most often is missed least: news first, then claims of life.
-static void make_room(struct rumors *rumors)
+// Evicts the most-sent rumor of the lowest-priority group that is not empty.
+static void evict_one(struct rumors *rumors)
 {
     for (size_t group = RUMOR_GROUP_COUNT; group-- > 0;) {
         for (size_t sends = RUMOR_SENDS_MAX + 1; sends-- > 0;) {
@@ -173,39 +173,39 @@ static void make_room(struct rumors *rumors)
     }
 }
 
-static struct rumor *rumor_insert(struct rumors *rumors, const struct rumor_words *words)
+static struct rumor *rumor_insert(struct rumors *rumors, const struct rumor_input *input)
 {
     if (rumors->count == RUMOR_COUNT_MAX)
-        make_room(rumors);
-    size_t place = rumor_place(rumors, words->class, &words->key);
+        evict_one(rumors);
+    size_t place = rumor_place(rumors, input->class, &input->key);
     struct rumor *rumor = base_alloc(1, sizeof *rumor);
-    rumor->class = words->class;
-    rumor->key = words->key;
+    rumor->class = input->class;
+    rumor->key = input->key;
     *SORTED_INSERT(rumors->index, rumors->count, rumors->capacity, place) = rumor;
-    rumors->group_count[group_of(words->class)]++;
+    rumors->group_count[group_of(input->class)]++;
     return rumor;
 }
 
-int rumor_add(struct rumors *rumors, const struct rumor_words *words, uint64_t now_ms)
+int rumor_add(struct rumors *rumors, const struct rumor_input *input, uint64_t now_ms)
 {
-    if (words->data.size > RUMOR_SIZE_MAX)
+    if (input->data.size > RUMOR_SIZE_MAX)
         return RUMOR_TOO_LARGE;
-    struct rumor *rumor = rumor_find(rumors, words->class, &words->key);
-    if (rumor && bytes_equal(buffer_view(&rumor->data), words->data))
+    struct rumor *rumor = rumor_find(rumors, input->class, &input->key);
+    if (rumor && bytes_equal(buffer_view(&rumor->data), input->data))
         return RUMOR_KNOWN;
     if (rumor)
         rumor_unlink(rumors, rumor);
     else
-        rumor = rumor_insert(rumors, words);
-    rumor->urgent = words->urgent;
-    rumor->is_vital = words->is_vital;
-    rumor->source = words->from;
+        rumor = rumor_insert(rumors, input);
+    rumor->urgent = input->urgent;
+    rumor->is_vital = input->is_vital;
+    rumor->source = input->from;
     rumor->sends = 0;
     rumor->added_ms = now_ms;
     rumor->serial = ++rumors->serial;
-    rumors->urgent_serial += words->urgent;
+    rumors->urgent_serial += input->urgent;
     buffer_clear(&rumor->data);
-    buffer_add(&rumor->data, words->data.data, words->data.size);
+    buffer_add(&rumor->data, input->data.data, input->data.size);
     rumor_link(rumors, rumor);
     return 0;
 }
@@ -213,7 +213,7 @@ int rumor_add(struct rumors *rumors, const struct rumor_words *words, uint64_t n
 unsigned rumor_sends_needed(size_t live_count)
 {
     unsigned digits = 0;
-    for (size_t left = live_count; left; left /= 10) // rounded up log10(live_count + 1)
+    for (size_t left = live_count; left; left /= 10) // computes ceil(log10(live_count + 1))
         digits++;
     unsigned sends = MIN_OF(4 * MAX_OF(digits, 2U), (unsigned)RUMOR_SENDS_MAX);
     return (unsigned)MIN_OF((size_t)sends, 3 * MAX_OF(live_count, (size_t)2) - 3);
@@ -231,7 +231,7 @@ struct pick {
     const struct rumor_plan *plan;
     rumor_put *put;
     void *context;
-    size_t left_bytes; // of the packet
+    size_t left_bytes; // space left in the packet
     size_t chosen;
 };
 
@@ -253,10 +253,10 @@ static void pick_one(struct pick *pick, struct rumor *rumor)
         rumor_drop(pick->rumors, rumor);
 }
 
-// Takes from one group as long as `reserve_bytes` of the packet stay free.
+// Selects rumors from one group, leaving `reserve_bytes` of the packet free.
 static void pick_group(struct pick *pick, enum rumor_group group, size_t reserve_bytes)
 {
-    unsigned misfits = 0; // looked at in vain; a long queue must not cost more than a packet is worth
+    unsigned misfits = 0; // rumors that did not fit; limited so that a long queue stays cheap
     for (unsigned sends = 0; sends < pick->plan->sends_needed; sends++) {
         struct rumor *older = NULL;
         for (struct rumor *rumor = pick->rumors->lists[group][sends].newest; rumor; rumor = older) {
@@ -271,8 +271,8 @@ static void pick_group(struct pick *pick, enum rumor_group group, size_t reserve
     }
 }
 
-// The fleet shrank: what was told often enough for it now is over.
-static void drop_told_enough(struct rumors *rumors, unsigned sends_needed)
+// Drops the rumors that have reached the retransmit limit, which falls when the fleet shrinks.
+static void drop_exhausted(struct rumors *rumors, unsigned sends_needed)
 {
     for (size_t group = 0; group < RUMOR_GROUP_COUNT; group++)
         for (unsigned sends = sends_needed; sends <= RUMOR_SENDS_MAX; sends++)
@@ -282,15 +282,15 @@ static void drop_told_enough(struct rumors *rumors, unsigned sends_needed)
 
 size_t rumor_pick(struct rumors *rumors, const struct rumor_plan *plan, rumor_put *put, void *context)
 {
-    struct pick pick = {rumors, plan, put, context, plan->room_bytes, 0};
+    struct pick pick = {rumors, plan, put, context, plan->space_bytes, 0};
     bool has_news = rumors->group_count[RUMOR_GROUP_NEWS] > 0;
-    size_t reserve_bytes = has_news ? plan->room_bytes / 2 : 0;
+    size_t reserve_bytes = has_news ? plan->space_bytes / 2 : 0;
     rumors->picks += !plan->is_continued;
-    drop_told_enough(rumors, plan->sends_needed);
+    drop_exhausted(rumors, plan->sends_needed);
     pick_group(&pick, RUMOR_GROUP_URGENT, reserve_bytes);
     pick_group(&pick, RUMOR_GROUP_ALIVE, reserve_bytes);
     if (has_news) {
-        pick_group(&pick, RUMOR_GROUP_NEWS, 0); // and then what it left over
+        pick_group(&pick, RUMOR_GROUP_NEWS, 0); // membership rumors then fill any space that is left
         pick_group(&pick, RUMOR_GROUP_URGENT, 0);
         pick_group(&pick, RUMOR_GROUP_ALIVE, 0);
     }

@@ -1,7 +1,6 @@
-// state.h - the body of struct gossip, for the rooms of gossip/ only.
+// state.h - definition of struct gossip, private to gossip/.
 //
-// Each room works on its own part: probe and relay ask, judge decides, mismatch compares, courier packs,
-// gossip_receive unpacks; gossip.c is the front door.
+// Each module of gossip/ works on its own part of this struct. gossip.c implements the public interface.
 #ifndef GOSSIP_STATE_H
 #define GOSSIP_STATE_H
 
@@ -11,9 +10,9 @@
 #include "gossip/probe.h"
 #include "gossip/relay.h"
 
-enum { STATE_TELLER_COUNT_MAX = 8, STATE_SEEN_COUNT = 1024 };
+enum { STATE_ACCUSER_COUNT_MAX = 8, STATE_SEEN_COUNT = 1024 };
 
-struct state_seen { // a piece of news that came by just now
+struct state_seen { // entry in the cache of recently received rumors
     uint64_t hash;
     uint64_t until_ms;
 };
@@ -31,41 +30,42 @@ struct gossip {
     struct state_seen seen[STATE_SEEN_COUNT];
     struct outputs outbox;
 
-    uint8_t load;                  // as proto/packet.h tells it; 0: nothing is told
-    struct packet_summary summary; // without the members, which are asked each time
-    uint64_t round_ms;             // of the next round of retelling
-    uint64_t pushed_ms;            // of the last push of urgent news
-    uint64_t pushed_serial;        // urgent rumours up to here were pushed
-    unsigned flood_rounds;         // left in which tables are compared instead of news told
-    size_t untold_count;           // news since the last round that was left to that
-    bool has_more;                 // the last push did not get all out
-    uint64_t contact_ms;           // of the next contact of a dead member and a seed
+    uint8_t load;                  // free slots in the encoding of proto/packet.h, or 0 to send none
+    struct packet_summary summary; // local digests, except the member digest, which is read on demand
+    uint64_t round_ms;             // time of the next gossip round
+    uint64_t pushed_ms;            // time of the last push of urgent rumors
+    uint64_t pushed_serial;        // rumors.urgent_serial as of the last push
+    unsigned flood_rounds;         // remaining rounds in which anti-entropy replaces rumors
+    size_t unsent_count;           // rumors left to anti-entropy since the last round
+    bool has_more;                 // the last push could not send all urgent rumors
+    uint64_t contact_ms;           // next time to contact a dead member and a seed
     struct address seeds[GOSSIP_SEED_COUNT_MAX];
     size_t seed_count;
     size_t seed_next;
 
-    uint64_t introducer_ms; // one of them is pinged then
-    struct node_id inviter; // told who is there when hardly anybody was known here; zero: nobody did
-    size_t admitted_count;  // nodes of the fleet, whether they ever spoke or not
-    size_t begun_count;     // members that began anew since we started
-    uint64_t begun_ms;      // when the last of them was heard of
-    uint64_t listed_ms;     // when somebody first told who is there; 0: nobody has
+    uint64_t introducer_ms; // next time to query the introducers
+    struct node_id inviter; // first peer to send a member list while we knew few members, or zero
+    size_t admitted_count;  // number of admitted nodes, including those never seen
+    size_t begun_count;     // members that joined or restarted since this process started
+    uint64_t begun_ms;      // time at which the last such member was learned of
+    uint64_t listed_ms;     // time at which the first member list arrived, or 0 if none has
 
-    uint64_t woke_ms; // when the last gap ended; 0: there was none
+    uint64_t woke_ms; // end of the last suspension, or 0 if there was none
     bool is_settled;
-    uint64_t settle_ms;   // settled at this time at the latest
-    unsigned failures;    // probes in a row that failed, with no ack of anybody in between
-    size_t needed;        // accusers, as of the last look at all suspects
-    size_t unheard_count; // members that live and are not heard, as of then
-    uint64_t considered;  // changes of members, as of then
+    uint64_t settle_ms;   // deadline for GOSSIP_SETTLED
+    unsigned failures;    // consecutive failed probes; reset by any ack
+    size_t needed;        // accusers needed for the minimum suspicion timeout
+    size_t unheard_count; // live members that are not confirmed yet
+    uint64_t considered;  // members.change_count when `needed` and `unheard_count` were computed
 
-    bool is_outdated;                               // the last one does not say all that is true now
-    bool is_inexact;                                // the same, of what can wait
-    bool is_signing;                                // an alive record is being signed
-    uint64_t sign_ms;                               // sign one at this time; UINT64_MAX: no need
-    uint64_t signed_ms;                             // when the last one was asked for
-    struct node_id tellers[STATE_TELLER_COUNT_MAX]; // who said we are suspect: told at once that we are not
-    size_t teller_count;
+    bool is_outdated;   // our alive record is out of date
+    bool is_inexact;    // our alive record is out of date in a low-priority field
+    bool is_signing;    // an alive record is being signed
+    uint64_t sign_ms;   // time to sign the next alive record, or UINT64_MAX if none is needed
+    uint64_t signed_ms; // time at which signing was last requested
+    // Peers that reported a suspicion of us and get the refutation directly
+    struct node_id accusers[STATE_ACCUSER_COUNT_MAX];
+    size_t accuser_count;
 };
 
 #endif

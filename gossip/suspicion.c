@@ -25,7 +25,7 @@ size_t suspicion_accusers_needed(size_t live_others)
 
 uint64_t suspicion_timeout_ms(uint64_t minimum_ms, size_t accusers, size_t needed)
 {
-    // thousandths of the way from maximum to minimum: ln(accusers) / ln(needed)
+    // Fraction of the way from maximum to minimum, in thousandths: ln(accusers) / ln(needed).
     static const uint64_t fallen[SUSPICION_ACCUSER_COUNT_MAX + 1][SUSPICION_ACCUSER_COUNT_MAX + 1] = {
         [1] = {0, 1000, 1000, 1000},
         [2] = {0, 0, 1000, 1000},

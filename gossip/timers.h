@@ -1,7 +1,7 @@
-// timers.h - timers embedded in the objects they belong to, ordered by proto/heap.h.
+// timers.h - intrusive timers, ordered by a binary heap (proto/heap.h).
 //
-// The owner of an entry keeps it in place while it is in the heap. Entries due at one instant come in
-// the order in which they were set, so a replay sees the same order.
+// An entry must not move in memory while it is set. Timers with the same due time fire in the order in which
+// they were set, so replays are deterministic.
 #ifndef GOSSIP_TIMERS_H
 #define GOSSIP_TIMERS_H
 
@@ -10,11 +10,11 @@
 struct timers_entry {
     uint64_t due_ms;
     uint32_t serial;   // breaks ties; a wrap-around only reorders timers that are due at the same time
-    uint32_t position; // index in `entries` plus one; 0: not set
+    uint32_t position; // index in `entries` plus one, or 0 if the timer is not set
 };
 
 struct timers {
-    struct heap heap;              // of indexes in `entries`
+    struct heap heap;              // heap of indexes into `entries`
     struct timers_entry **entries; // owned array of borrowed entries, unordered
     size_t count;
     size_t capacity;
@@ -22,11 +22,11 @@ struct timers {
 };
 
 void timers_deinit(struct timers *timers);
-// Adds or moves.
+// Sets a timer, or reschedules it if it is already set.
 void timers_set(struct timers *timers, struct timers_entry *entry, uint64_t due_ms);
-// Nothing happens when it is not in the heap.
+// Cancels a timer. Does nothing if the timer is not set.
 void timers_remove(struct timers *timers, struct timers_entry *entry);
-// NULL when there is none. It stays in the heap.
+// Returns the earliest timer without removing it, or NULL if there is none.
 struct timers_entry *timers_first(const struct timers *timers);
 
 #endif

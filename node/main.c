@@ -1,4 +1,4 @@
-// main.c - the program: argv goes to the command table, which knows the rest.
+// main.c - the entry point of the katydid binary; passes argv to command_main().
 #include "node/cli/command.h"
 #include "proto/reason.h"
 

@@ -12,9 +12,9 @@ static bool address_is_mapped(const uint8_t ip[16])
     return memcmp(ip, prefix, sizeof prefix) == 0;
 }
 
-static size_t address_print_ipv4(const uint8_t ip[4], char *out, size_t room)
+static size_t address_print_ipv4(const uint8_t ip[4], char *out, size_t size_max)
 {
-    return (size_t)snprintf(out, room, "%d.%d.%d.%d", ip[0], ip[1], ip[2], ip[3]);
+    return (size_t)snprintf(out, size_max, "%d.%d.%d.%d", ip[0], ip[1], ip[2], ip[3]);
 }
 
 static unsigned address_group(const uint8_t ip[16], size_t index)
@@ -22,7 +22,8 @@ static unsigned address_group(const uint8_t ip[16], size_t index)
     return (unsigned)ip[2 * index] << 8 | ip[2 * index + 1];
 }
 
-// The first of the longest runs of zero groups among `count`; *ret_length is 0 where none has two.
+// Returns the start of the first longest run of zero groups. *ret_length is 0 if no run has at least two
+// groups.
 static size_t address_zero_run(const uint8_t ip[16], size_t count, size_t *ret_length)
 {
     size_t best = 0, best_length = 0;
@@ -39,23 +40,23 @@ static size_t address_zero_run(const uint8_t ip[16], size_t count, size_t *ret_l
     return best;
 }
 
-static size_t address_print_ipv6(const uint8_t ip[16], char *out, size_t room)
+static size_t address_print_ipv6(const uint8_t ip[16], char *out, size_t size_max)
 {
     size_t groups = address_is_mapped(ip) ? 6 : 8;
     size_t run_length, run = address_zero_run(ip, groups, &run_length), used = 0;
     for (size_t i = 0; i < groups; i++) {
         if (run_length && i == run) {
-            used += (size_t)snprintf(out + used, room - used, "::");
+            used += (size_t)snprintf(out + used, size_max - used, "::");
             i += run_length - 1;
             continue;
         }
         bool after_group = i > 0 && !(run_length && i == run + run_length);
-        used +=
-            (size_t)snprintf(out + used, room - used, "%s%x", after_group ? ":" : "", address_group(ip, i));
+        used += (size_t)snprintf(out + used, size_max - used, "%s%x", after_group ? ":" : "",
+                                 address_group(ip, i));
     }
     if (groups == 6) {
-        used += (size_t)snprintf(out + used, room - used, ":");
-        used += address_print_ipv4(ip + 12, out + used, room - used);
+        used += (size_t)snprintf(out + used, size_max - used, ":");
+        used += address_print_ipv4(ip + 12, out + used, size_max - used);
     }
     return used;
 }
@@ -74,7 +75,7 @@ void address_print(const struct address *address, char out[ADDRESS_TEXT_ROOM])
     }
 }
 
-// Decimal digits at *text, without leading zeroes; moves past them.
+// Parses a decimal number without leading zeros and advances *text.
 static bool address_read_decimal(const char **text, unsigned max, unsigned *ret)
 {
     const char *c = *text;
@@ -104,7 +105,7 @@ static bool address_read_ipv4(const char **text, uint8_t ip[4])
     return true;
 }
 
-// One to four hexadecimal digits.
+// Parses one to four hexadecimal digits.
 static bool address_read_group(const char **text, uint8_t out[2])
 {
     unsigned value = 0;
@@ -116,8 +117,8 @@ static bool address_read_group(const char **text, uint8_t out[2])
     return count > 0;
 }
 
-// Groups with single colons between them. The last four bytes may be written as an IPv4 address, which
-// before "::" they are only where nothing is left out.
+// Parses colon-separated groups. The last four bytes of the address may be in IPv4 notation; before a "::"
+// that is allowed only if no groups are omitted.
 static bool address_read_groups(const char **text, bool is_tail, uint8_t out[16], size_t *ret_size)
 {
     const char *c = *text;
@@ -151,7 +152,7 @@ static bool address_read_ipv6(const char **text, uint8_t ip[16])
         c += 2;
         if (hex_digit(*c) >= 0 && !address_read_groups(&c, true, tail, &tail_size))
             return false;
-        if (head_size + tail_size > 14) // "::" stands for one group at least
+        if (head_size + tail_size > 14) // "::" must stand for at least one group
             return false;
         memcpy(ip + 16 - tail_size, tail, tail_size);
     } else if (head_size != 16) {

@@ -1,8 +1,7 @@
-// address.h - where a node is reached: a numeric IPv4 or IPv6 address and a port.
+// address.h - a node's network address: a numeric IPv4 or IPv6 address and a port.
 //
-// Names are never resolved here and never travel: what a record says must mean the same everywhere.
-// Text follows RFC 5952 (one form for each IPv6 address). IPv4 is dotted decimal without leading
-// zeroes, since some readers take those for octal.
+// Host names are never resolved here or sent to peers, because a record must mean the same on every node.
+// IPv6 text follows RFC 5952. IPv4 is dotted decimal without leading zeros, which some parsers read as octal.
 #ifndef PROTO_ADDRESS_H
 #define PROTO_ADDRESS_H
 
@@ -10,7 +9,7 @@
 
 struct address {
     uint8_t ip[16];  // IPv4 in the first four bytes, the rest zero
-    uint8_t ip_size; // 4 or 16; 0: none
+    uint8_t ip_size; // 4 or 16, or 0 for no address
     uint16_t port;
 };
 
@@ -18,14 +17,14 @@ enum {
     ADDRESS_TEXT_ROOM = 64,
 };
 
-// "1.2.3.4:5289", "[::1]:5289", "none".
+// Prints an address as "1.2.3.4:5289", "[::1]:5289" or "none".
 void address_print(const struct address *address, char out[ADDRESS_TEXT_ROOM]);
-// Numeric only; a missing port becomes `default_port`, port 0 is allowed. "::1" needs no brackets
-// where no port follows.
+// Parses a numeric address. A missing port becomes `default_port`, and port 0 is allowed. IPv6 needs brackets
+// only before a port.
 bool address_parse(const char *text, uint16_t default_port, struct address *ret) WARN_UNUSED;
 bool address_equal(const struct address *a, const struct address *b);
 bool address_is_among(const struct address *address, const struct address *list, size_t count);
-// True for what a single machine can be reached at: not 0.0.0.0, ::, multicast or broadcast.
+// Returns true unless the address is 0.0.0.0, ::, multicast or broadcast.
 bool address_is_unicast(const struct address *address);
 
 #endif

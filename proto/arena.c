@@ -5,7 +5,7 @@
 #include <string.h>
 
 enum {
-    ARENA_BLOCK_SIZE_MIN = 512, // a small record costs one small block
+    ARENA_BLOCK_SIZE_MIN = 512, // kept small because most records are small
     ARENA_BLOCK_SIZE_MAX = 16 * 1024,
 };
 
@@ -32,7 +32,8 @@ void arena_deinit(struct arena *arena)
     *arena = (struct arena){0};
 }
 
-// Blocks grow with what was handed out, so that n bytes take O(log n) of them and waste little.
+// Adds a block of at least `size` bytes. Block sizes grow with the amount allocated, which keeps both block
+// count and waste low.
 static struct arena_block *arena_add_block(struct arena *arena, size_t size)
 {
     size_t usual = MIN_OF(MAX_OF(arena->used, ARENA_BLOCK_SIZE_MIN), ARENA_BLOCK_SIZE_MAX);
@@ -61,7 +62,7 @@ static void *arena_cut(struct arena *arena, size_t size, size_t alignment)
     return memory;
 }
 
-void *arena_take(struct arena *arena, size_t count, size_t size)
+void *arena_alloc(struct arena *arena, size_t count, size_t size)
 {
     if (size && count > SIZE_MAX / size)
         return NULL;
@@ -74,5 +75,5 @@ const char *arena_text(struct arena *arena, struct bytes text)
     char *copy = text.size < SIZE_MAX ? arena_cut(arena, text.size + 1, 1) : NULL;
     if (copy && text.size)
         memcpy(copy, text.data, text.size);
-    return copy; // the block was zeroed, so the last byte is
+    return copy; // blocks are zeroed, so the copy is already terminated
 }

@@ -1,8 +1,8 @@
-// arena.h - memory for one decoded message, with a ceiling, given back in one piece.
+// arena.h - a size-limited arena allocator for decoded messages.
 //
-// Decoding n bytes may take at most 8 n + LIMIT_ARENA_BASE_SIZE bytes: protobuf alone can blow an
-// input up 88 times. What a decoder returns points into the arena, never into its input, and lives
-// until arena_deinit. One arena may serve several decodes; its ceiling is the sum of theirs.
+// Decoding n bytes may allocate at most 8 n + LIMIT_ARENA_BASE_SIZE bytes, since protobuf input can otherwise
+// expand 88-fold. Decoded values point into the arena, never into the input, and are valid until
+// arena_deinit. An arena can serve several decodes, whose limits add up.
 #ifndef PROTO_ARENA_H
 #define PROTO_ARENA_H
 
@@ -11,18 +11,18 @@
 
 struct arena {
     struct arena_block *blocks; // owned
-    size_t used;                // bytes handed out
-    size_t ceiling;             // bytes that may be handed out
+    size_t used;                // bytes allocated so far
+    size_t ceiling;             // maximum bytes that may be allocated
 };
 
-// Raises the ceiling by what decoding `input_size` bytes may take; a decoder calls it itself. A zeroed arena
-// is ready for it.
+// Raises the limit by the allowance for decoding `input_size` bytes. Decoders call this themselves. A zeroed
+// arena is valid.
 void arena_allow(struct arena *arena, size_t input_size);
 void arena_deinit(struct arena *arena);
 
-// NULL when the ceiling is reached; zeroed and aligned for any type otherwise.
-void *arena_take(struct arena *arena, size_t count, size_t size);
-// A zero-terminated copy; NULL when the ceiling is reached.
+// Allocates zeroed memory aligned for any type. Returns NULL if the limit is reached.
+void *arena_alloc(struct arena *arena, size_t count, size_t size);
+// Returns a NUL-terminated copy of `text`, or NULL if the limit is reached.
 const char *arena_text(struct arena *arena, struct bytes text);
 
 #endif

@@ -5,7 +5,7 @@
 #include "proto/authority.pb-c.h"
 #include "proto/codec.h"
 
-_Static_assert((int)AUTHORITY_MALFORMED == (int)CODEC_MALFORMED, "one outcome");
+_Static_assert((int)AUTHORITY_MALFORMED == (int)CODEC_MALFORMED, "error codes must match");
 
 const char *labels_find(const struct labels *labels, const char *key)
 {
@@ -25,10 +25,11 @@ bool labels_cover(const struct labels *labels, const struct labels *wanted)
     return true;
 }
 
-// Unknown fields are refused here: who skips a word of the authority log may grant what it takes away.
+// Trust records reject unknown fields, because ignoring one could grant a permission that the field
+// restricts.
 #define AUTHORITY_RECORD(rows, type, message)                                                                \
     CODEC_ROWS(rows, type), .descriptor = &katydid__authority__##message##__descriptor, .is_exact = true,    \
-                            .body_most = LIMIT_AUTHORITY_SIZE_MAX
+                            .body_max = LIMIT_AUTHORITY_SIZE_MAX
 
 static void genesis_check(struct codec *codec, void *out)
 {
@@ -69,7 +70,8 @@ static const struct codec_field SCOPE_FIELDS[] = {
 };
 static const struct codec_record SCOPE = {CODEC_ROWS(SCOPE_FIELDS, struct scope), .read = scope_check};
 
-// The changes that an entry can make: each a message of its own, all in one struct.
+// The kinds of authority change. Each is a separate protobuf message, but all decode into struct
+// authority_entry.
 static const struct codec_field OPERATOR_FIELDS[] = {
     CODEC_ID(1, struct authority_entry, operator_.key),
     CODEC_NAME(2, struct authority_entry, operator_.name),
@@ -119,12 +121,12 @@ static void entry_read(struct codec *codec, void *out)
     codec_check(codec, entry->change != AUTHORITY_VOTERS || entry->voters.node_count > 0);
 }
 
-static void entry_write(const void *in, struct arena *room, void *message)
+static void entry_write(const void *in, struct arena *scratch, void *message)
 {
     const struct authority_entry *entry = in;
     Katydid__Authority__Entry *out = message;
     const struct codec_record *change = &CHANGES[entry->change];
-    void *part = codec_write(change, change->descriptor, entry, room);
+    void *part = codec_write(change, change->descriptor, entry, scratch);
     switch (entry->change) {
     case AUTHORITY_OPERATOR:
         out->operator_ = part;
@@ -150,7 +152,7 @@ static const struct codec_record ENTRY = {AUTHORITY_RECORD(ENTRY_FIELDS, struct 
 
 CODEC_FUNCTIONS(authority_entry, struct authority_entry, ENTRY);
 
-// A name, or the beginning of one and "*".
+// Returns true if `text` is a valid name, a name prefix followed by "*", or just "*".
 static bool invite_is_pattern(struct bytes text)
 {
     bool has_star = text.size && text.data[text.size - 1] == '*';

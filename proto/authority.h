@@ -1,11 +1,12 @@
-// authority.h - the words of trust: genesis, authority entries, invites, admissions, keys, node records.
+// authority.h - the trust records: genesis, authority entries, invites, admissions, node keys and node
+// records.
 //
-// Decoders take a verified body and an arena; pointers in what they return point into the arena and live
-// as long. They check every size against proto/limits.h, every name and text, and that numbers
-// are in range; what they return needs no further checking of form. Meaning (is the signer allowed?)
-// is judged in crdt/authority_log.h. Encoders append to a buffer and assume valid input.
-// Every decoder returns 0 or AUTHORITY_MALFORMED. The records of this file may hold no field that this
-// build does not know; in other records such fields are skipped, and `needs` says what must be known.
+// Decoders take a verified body and an arena; the returned pointers point into the arena. They check every
+// size against proto/limits.h, every name and text, and every numeric range, so the result is well-formed.
+// Whether the signer is authorized is checked in crdt/authority_log.h. Encoders append to a buffer and assume
+// valid input.
+// Every decoder returns 0 or AUTHORITY_MALFORMED. These records must not contain unknown fields; other
+// records skip unknown fields, and list required features in `needs`.
 #ifndef PROTO_AUTHORITY_H
 #define PROTO_AUTHORITY_H
 
@@ -24,23 +25,24 @@ struct label {
 
 struct labels {
     const struct label *items;
-    size_t count; // <= LIMIT_LABEL_COUNT_MAX, keys distinct
+    size_t count; // at most LIMIT_LABEL_COUNT_MAX; keys are distinct
 };
 
-struct genesis { // kind 01, signer root_keys[0]
+struct genesis { // envelope kind 01, signed by root_keys[0]
     const struct public_key *root_keys;
     size_t root_key_count; // 1..LIMIT_ROOT_COUNT_MAX
-    uint32_t threshold;    // 1
+    uint32_t threshold;    // always 1
     uint8_t random[16];
     char name[NAME_ROOM];
 };
 
-// What an operator may do. "*" in a list means all; an empty list means none (labels: any node).
+// An operator's permissions. "*" in a list means all, and an empty list means none; empty `labels` match any
+// node.
 struct scope {
     const char *const *namespaces;
     size_t namespace_count;
-    struct labels labels;       // a node must carry them all
-    const char *const *actions; // define pause trigger invite
+    struct labels labels;       // labels that a node must all have
+    const char *const *actions; // any of: define, pause, trigger, invite
     size_t action_count;
     const char *const *users;
     size_t user_count;
@@ -53,23 +55,23 @@ enum authority_change {
     AUTHORITY_SETTING,
 };
 
-struct authority_entry {  // kind 02, signer a root key
+struct authority_entry {  // envelope kind 02, signed by a root key
     uint64_t number;      // 1, 2, ... LIMIT_AUTHORITY_COUNT_MAX
-    struct hash previous; // record id of number - 1; of genesis for number 1
+    struct hash previous; // record id of the previous entry, or of genesis for entry 1
     enum authority_change change;
     struct { // AUTHORITY_OPERATOR
         struct public_key key;
         char name[NAME_ROOM];
         struct scope scope;
-        int64_t not_after_ms; // 0: never ends
-        int64_t granted_ms;   // by the clock that this was counted from; 0: not said
+        int64_t not_after_ms; // expiry of the grant, or 0 for never
+        int64_t granted_ms;   // signer's wall time when granting, or 0 if not recorded
     } operator_;
     struct { // AUTHORITY_REVOKE
         struct public_key key;
-        uint64_t stamp;                   // when, for people
-        const struct record_prefix *keep; // what of this key stays valid; everything else of it is void
+        uint64_t stamp;                   // time of the revocation, for display only
+        const struct record_prefix *keep; // records of this key that stay valid; all others become void
         size_t keep_count;                // <= LIMIT_KEEP_COUNT_MAX
-        bool more;                        // the next entry goes on with the list; only the last one revokes
+        bool more;                        // the list continues in the next entry; only the last entry revokes
     } revoke;
     struct { // AUTHORITY_VOTERS
         char group[NAME_ROOM];
@@ -83,21 +85,21 @@ struct authority_entry {  // kind 02, signer a root key
     } setting;
 };
 
-struct invite { // kind 10, signer an operator
+struct invite { // envelope kind 10, signed by an operator
     struct public_key token_key;
     struct node_id redeemer;
     struct labels labels;
-    uint32_t uses; // <= LIMIT_MEMBER_COUNT_MAX; 0: takes back the others for this token key
+    uint32_t uses; // at most LIMIT_MEMBER_COUNT_MAX; 0 revokes the other invites for this token key
     int64_t expires_ms;
-    int64_t made_ms;          // by the clock that this was counted from; 0: not said
-    const char *name_pattern; // a name, or the beginning of one and "*"; "*": any
+    int64_t made_ms;          // signer's wall time at creation, or 0 if not recorded
+    const char *name_pattern; // allowed node name: a name, a prefix followed by "*", or "*" for any
     uint64_t authority_number;
-    struct bytes expels; // an envelope of kind 13, to be put in force when this lets a node in; empty: none
+    struct bytes expels; // node record (kind 13) that takes effect when this invite admits a node, or empty
 };
 
-struct admission { // kind 11, signer the invite's redeemer
+struct admission { // envelope kind 11, signed by the inviting node
     struct hash invite;
-    uint32_t use; // 0..uses-1
+    uint32_t use; // which use of the invite this is, 0..uses-1
     struct public_key node_key;
     char name[NAME_ROOM];
     uint8_t salt[16];
@@ -105,16 +107,16 @@ struct admission { // kind 11, signer the invite's redeemer
     int64_t at_ms;
 };
 
-struct node_keys {                  // kind 12, signer the node
+struct node_keys {                  // envelope kind 12, signed by the node
     struct public_key datagram_key; // X25519
     uint64_t serial;
-    struct hash admission; // record id of the admission or node record it came in by
+    struct hash admission; // id of the admission or node record that admitted the node
     char version[NAME_ROOM];
 };
 
-enum { AUTHORITY_KEPT_SIZE = 16 }; // the first bytes of a record id
+enum { AUTHORITY_KEPT_SIZE = 16 }; // size of a record id prefix
 
-struct node_record { // kind 13, signer an operator
+struct node_record { // envelope kind 13, signed by an operator
     struct public_key node_key;
     char name[NAME_ROOM];
     struct labels labels;
@@ -124,9 +126,9 @@ struct node_record { // kind 13, signer an operator
     size_t role_count;
     uint64_t serial; // >= 1
     uint64_t authority_number;
-    bool is_expelled;  // for good: no later record takes it back
-    bool is_purged;    // of an expelled one: nothing that it wrote into the ledger is kept
-    struct bytes kept; // AUTHORITY_KEPT_SIZE bytes each: admissions by this node that stay in force
+    bool is_expelled;  // permanent; no later record can undo it
+    bool is_purged;    // expelled, and all its ledger records are discarded
+    struct bytes kept; // admissions by this node that stay valid, AUTHORITY_KEPT_SIZE bytes each
 };
 
 int genesis_decode(struct bytes body, struct arena *arena, struct genesis *ret) WARN_UNUSED;
@@ -142,9 +144,9 @@ void node_keys_encode(const struct node_keys *keys, struct buffer *out);
 int node_record_decode(struct bytes body, struct arena *arena, struct node_record *ret) WARN_UNUSED;
 void node_record_encode(const struct node_record *record, struct buffer *out);
 
-// The value of a label, or NULL.
+// Returns the value of a label, or NULL.
 const char *labels_find(const struct labels *labels, const char *key);
-// True when `labels` has every pair of `wanted`; a wanted value "*" takes any.
+// Returns true if `labels` contains every pair in `wanted`. A wanted value of "*" matches any value.
 bool labels_cover(const struct labels *labels, const struct labels *wanted);
 
 #endif

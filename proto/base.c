@@ -3,8 +3,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-// glibc's calloc passes by the cache of small blocks (before 2.41) and takes a lock for each. Volatile, or
-// the compiler makes one of this again.
+// Uses malloc and memset for small sizes, because calloc in glibc before 2.41 bypasses the thread cache and
+// takes a lock. `volatile` stops the compiler from turning them back into calloc.
 void *base_alloc(size_t count, size_t size)
 {
     const size_t cached_size = 1024;
@@ -40,7 +40,8 @@ char *base_copy_text(const char *text)
     return base_copy(text, strlen(text) + 1);
 }
 
-// There are many arrays of one large item, one for each job.
+// Returns an array's initial capacity. It is 1 for large elements, because many per-job arrays never hold
+// more.
 static size_t first_capacity(size_t size)
 {
     const size_t first_bytes = 128, count_max = size == 1 ? first_bytes : 8;

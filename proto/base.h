@@ -1,9 +1,10 @@
-// base.h - the floor everybody stands on: allocation that aborts, assertions that stay, small macros.
+// base.h - basics used everywhere: aborting allocators, always-on assertions and small macros.
 //
-// Out of memory: every size a peer controls is checked against proto/limits.h before it reaches an
-// allocator here, so a failed allocation is the machine's trouble, not an attack; we abort.
-// Errors: a function that can fail returns int. 0 is success; negative is fatal (-errno), passed up
-// untouched; positive is one of the outcomes its own header lists, handled by the caller.
+// Allocation failures abort. Every size that a peer controls is first checked against proto/limits.h, so a
+// peer cannot cause one.
+// Error convention: a function that can fail returns int. 0 is success, a negative value is a fatal -errno
+// that is passed up unchanged, and a positive value is an outcome listed in its header, which the caller
+// handles.
 #ifndef PROTO_BASE_H
 #define PROTO_BASE_H
 
@@ -15,7 +16,7 @@
 #include <stdio.h>
 
 #ifdef NDEBUG
-#error "assertions guard against our own bugs in every build: compile without -DNDEBUG"
+#error "assertions must stay enabled in every build: compile without -DNDEBUG"
 #endif
 
 #define WARN_UNUSED                         __attribute__((warn_unused_result))
@@ -25,12 +26,11 @@
 #define MAX_OF(a, b)                        ((a) > (b) ? (a) : (b))
 #define CONTAINER_OF(pointer, type, member) ((type *)(void *)((char *)(pointer)-offsetof(type, member)))
 
-// A text out of an array that is indexed by an enum; `other` where it has none.
+// Looks up texts[index], or gives `other` if the index is out of range or the entry is NULL.
 #define TEXT_AT(texts, index, other)                                                                         \
     ((size_t)(index) < COUNT_OF(texts) && (texts)[index] ? (texts)[index] : (other))
 
-// Fills the array `text` with what the arguments behind `format` say, in a function that takes them as printf
-// does.
+// Formats the enclosing function's printf-style arguments into the array `text`.
 #define FORMAT_TEXT(text, format)                                                                            \
     do {                                                                                                     \
         va_list arguments_;                                                                                  \
@@ -39,7 +39,7 @@
         va_end(arguments_);                                                                                  \
     } while (0)
 
-// Each aborts when memory runs out. base_alloc returns zeroed memory. Free with free().
+// These abort if memory runs out. base_alloc returns zeroed memory. Free with free().
 void *base_alloc(size_t count, size_t size) WARN_UNUSED;
 void *base_resize(void *memory, size_t count, size_t size) WARN_UNUSED;
 char *base_copy_text(const char *text) WARN_UNUSED;
@@ -68,9 +68,9 @@ struct base_column {
 };
 void *base_find(const struct base_column *column, size_t count, const void *key, size_t key_size);
 
-// Arrays that grow: a pointer, and the capacity that goes with it, which doubles. The array may move.
+// Grows a dynamic array to hold `wanted` elements by doubling its capacity. The array may move.
 #define GROW(array, wanted, capacity) ((array) = base_grow((array), &(capacity), (wanted), sizeof *(array)))
-// Makes room for one more, counts it, and points to it; what is in it is not defined.
+// Appends an uninitialized element to a dynamic array and returns a pointer to it.
 #define APPEND(array, count, capacity) (GROW(array, (count) + 1, capacity), &(array)[(count)++])
 
 #endif

@@ -6,7 +6,7 @@
 enum {
     HEADER_SIZE = 1 + DATAGRAM_NONCE_SIZE,
     PLAIN_SIZE = BEACON_SIZE - HEADER_SIZE - DATAGRAM_TAG_SIZE,
-    FLAG_LONELY = 1,
+    FLAG_ISOLATED = 1,
 };
 
 void beacon_key(const struct fleet_id *fleet, uint8_t ret_key[BEACON_KEY_SIZE])
@@ -22,7 +22,7 @@ void beacon_seal(const struct beacon *beacon, const uint8_t key[BEACON_KEY_SIZE]
     uint8_t plain[PLAIN_SIZE] = {0}, packet[BEACON_SIZE];
     unsigned long long size;
     memcpy(plain, beacon->sender.b, NODE_ID_SIZE);
-    plain[NODE_ID_SIZE] = beacon->is_lonely ? FLAG_LONELY : 0;
+    plain[NODE_ID_SIZE] = beacon->is_isolated ? FLAG_ISOLATED : 0;
     packet[0] = BEACON_KIND;
     memcpy(packet + 1, nonce->b, DATAGRAM_NONCE_SIZE);
     crypto_aead_xchacha20poly1305_ietf_encrypt(packet + HEADER_SIZE, &size, plain, sizeof plain, packet,
@@ -39,6 +39,6 @@ bool beacon_open(struct bytes packet, const uint8_t key[BEACON_KEY_SIZE], struct
                                                    packet.data + 1, key) != 0)
         return false;
     memcpy(ret->sender.b, plain, NODE_ID_SIZE);
-    ret->is_lonely = plain[NODE_ID_SIZE] & FLAG_LONELY;
+    ret->is_isolated = plain[NODE_ID_SIZE] & FLAG_ISOLATED;
     return true;
 }

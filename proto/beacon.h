@@ -1,32 +1,31 @@
-// beacon.h - "is anybody of my fleet here?": one datagram for whoever is there, readable by its fleet only.
+// beacon.h - peer discovery beacon: an encrypted datagram that only members of the fleet can read.
 //
-// A node that others do not answer no longer knows where they are. It says this to all machines on its links
-// and to places where somebody once was. Who belongs to the fleet asks back with a question of
-// proto/datagram.h, whose answer proves both ends; to everybody else it is random bytes, new ones each time.
-//   5 | nonce 24 | {sender id 16, flags 1, padding 32} tag 16        90 bytes, so that no answer is larger
+// A node that has lost contact sends it to its local networks and to previously known addresses. A member
+// replies with a handshake question (proto/datagram.h), which authenticates both ends. To outsiders, each
+// beacon looks like different random bytes.
+//   5 | nonce 24 | {sender id 16, flags 1, padding 32} tag 16        90 bytes, so that no reply is larger
 // XChaCha20-Poly1305, random nonce, key = BLAKE2b-256(key = fleet id; "katydid/1 beacon\0").
-// Whoever heard one can repeat it, and whoever was in the fleet can make one: it gets them a question, no
-// more.
+// Anyone can replay a beacon and former members can forge one, but that only gets them a handshake question.
 #ifndef PROTO_BEACON_H
 #define PROTO_BEACON_H
 
 #include "proto/datagram.h"
 
 enum {
-    BEACON_KIND = 5, // the first byte, beside those of enum datagram_kind
+    BEACON_KIND = 5, // first byte of the packet, distinct from enum datagram_kind
     BEACON_SIZE = 90,
     BEACON_KEY_SIZE = 32,
 };
 
 struct beacon {
     struct node_id sender;
-    bool is_lonely; // nobody answers it; else it misses some members only
+    bool is_isolated; // the sender has no peers at all, as opposed to missing some
 };
 
 void beacon_key(const struct fleet_id *fleet, uint8_t ret_key[BEACON_KEY_SIZE]);
 void beacon_seal(const struct beacon *beacon, const uint8_t key[BEACON_KEY_SIZE],
                  const struct datagram_nonce *nonce, struct buffer *out);
-// False: another fleet's, or none at all.
+// Decrypts a beacon. Returns false if the packet is not a beacon of this fleet.
 bool beacon_open(struct bytes packet, const uint8_t key[BEACON_KEY_SIZE], struct beacon *ret) WARN_UNUSED;
 
 #endif

@@ -1,8 +1,7 @@
-// bytes.h - stretches of bytes: a borrowed view, an owned buffer that grows, a reader with bounds.
+// bytes.h - byte strings: a borrowed slice, a growable buffer and a bounds-checked reader.
 //
-// A view never owns. A buffer owns its memory until buffer_deinit. All integers are little endian.
-// A reader that is asked for more than there is returns zeroes and remembers it: check
-// reader_is_done once at the end instead of after every field.
+// A buffer owns its memory until buffer_deinit. All integers are little endian. Reading past the end returns
+// zeros and sets a sticky flag, so it is enough to check reader_is_done once at the end.
 #ifndef PROTO_BYTES_H
 #define PROTO_BYTES_H
 
@@ -21,16 +20,16 @@ struct buffer {
 
 struct reader {
     struct bytes rest;
-    bool failed; // asked for more than there was
+    bool failed; // a read went past the end of the input
 };
 
 struct bytes bytes_of(const void *data, size_t size);
-struct bytes bytes_of_text(const char *text); // without the terminating zero
+struct bytes bytes_of_text(const char *text); // excludes the terminating NUL
 bool bytes_equal(struct bytes a, struct bytes b);
-int bytes_compare(struct bytes a, struct bytes b); // <0, 0, >0; a prefix sorts first
+int bytes_compare(struct bytes a, struct bytes b); // returns <0, 0 or >0; a prefix sorts first
 
-// A number of up to 8 bytes where there is known to be room for it. Inline: sums and hashes do this by the
-// million.
+// Loads a little-endian integer of up to 8 bytes, without bounds checks. Inline because it is on the hot path
+// of hashing.
 static inline uint64_t bytes_load(const uint8_t *from, size_t size)
 {
     uint64_t value = 0;
@@ -45,12 +44,13 @@ static inline void bytes_store(uint64_t value, uint8_t *to, size_t size)
         to[i] = (uint8_t)(value >> (8 * i));
 }
 
-void buffer_deinit(struct buffer *buffer); // safe on a zeroed one; zeroes it
-void buffer_clear(struct buffer *buffer);  // size 0, memory kept
+void buffer_deinit(struct buffer *buffer); // frees and zeroes the buffer; safe on a zeroed one
+void buffer_clear(struct buffer *buffer);  // empties the buffer but keeps its memory
 void buffer_add(struct buffer *buffer, const void *data, size_t size);
-void buffer_add_text(struct buffer *buffer, const char *text);                            // without its end
-void buffer_add_format(struct buffer *buffer, const char *format, ...) PRINTF_LIKE(2, 3); // likewise
-// As a string of JSON, in its quotes. `text` is UTF-8.
+void buffer_add_text(struct buffer *buffer, const char *text); // does not append a NUL
+// Does not append a NUL
+void buffer_add_format(struct buffer *buffer, const char *format, ...) PRINTF_LIKE(2, 3);
+// Appends UTF-8 `text` as a quoted JSON string.
 void buffer_add_quoted(struct buffer *buffer, const char *text);
 void buffer_add_u8(struct buffer *buffer, uint8_t value);
 void buffer_add_u16(struct buffer *buffer, uint16_t value);
@@ -64,14 +64,15 @@ uint8_t reader_u8(struct reader *reader);
 uint16_t reader_u16(struct reader *reader);
 uint32_t reader_u32(struct reader *reader);
 uint64_t reader_u64(struct reader *reader);
-void reader_copy(struct reader *reader, void *out, size_t size); // zeroes `out` when short
-struct bytes reader_bytes(struct reader *reader, size_t size);   // a view into the input; empty when short
-bool reader_is_done(const struct reader *reader);                // all read, nothing missing
+void reader_copy(struct reader *reader, void *out, size_t size); // zeroes `out` if the input is too short
+// Returns a slice of the input, empty if it is too short
+struct bytes reader_bytes(struct reader *reader, size_t size);
+bool reader_is_done(const struct reader *reader); // true if all input was consumed without error
 
-int hex_digit(char c); // its value, of either case; -1: it is none
-// Lower-case hexadecimal. `out` has room for 2 * size + 1 characters.
+int hex_digit(char c); // returns the value of a hex digit of either case, or -1
+// Writes lower-case hexadecimal. `out` must hold 2 * size + 1 characters.
 void hex_encode(const void *data, size_t size, char *out);
-// Exactly 2 * size hex digits (either case); false otherwise and `out` is untouched.
+// Decodes exactly 2 * size hex digits of either case. On failure returns false and leaves `out` unchanged.
 bool hex_decode(const char *text, void *out, size_t size) WARN_UNUSED;
 
 #endif

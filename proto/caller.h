@@ -1,10 +1,11 @@
-// caller.h - what a member says of itself when it opens a link to another: the payload of message 3.
+// caller.h - the identity that a node presents when it opens a link: the payload of handshake message 3.
 //
-//   node id 16 | signature 64 | records that prove who it is, as a list (proto/message.h)
+//     node id 16 | signature 64 | list of records that prove the identity (proto/message.h)
 //
-// The signature is by the node's key, over "katydid-call-1\0" | the stream's hash (proto/stream.h), so nobody
-// can use it on another connection. The stream itself proves the datagram key; that both belong to one node
-// says its keys record. So a record that names somebody else's datagram key is of use to nobody.
+// The node key signs "katydid-call-1\0" followed by the handshake hash (proto/stream.h), so the signature
+// cannot be replayed on another connection. The handshake proves possession of the datagram key, and the
+// node's keys record binds the two keys. A record that claims another node's datagram key is therefore
+// useless.
 #ifndef PROTO_CALLER_H
 #define PROTO_CALLER_H
 

@@ -6,7 +6,7 @@
 #include "proto/codec.h"
 #include "proto/text.h"
 
-_Static_assert((int)CHANGE_MALFORMED == (int)CODEC_MALFORMED, "one outcome");
+_Static_assert((int)CHANGE_MALFORMED == (int)CODEC_MALFORMED, "error codes must match");
 
 static void pause_check(struct codec *codec, void *out)
 {
@@ -47,7 +47,8 @@ static const struct codec_record REMOVAL = {CODEC_ROWS(REMOVAL_FIELDS, struct re
 
 CODEC_FUNCTIONS(removal, struct removal, REMOVAL);
 
-// Unknown fields are skipped, unknown actions are not: so nobody runs such an order without its changes.
+// A run with overrides has its own action number. Older versions skip unknown fields but reject unknown
+// actions, so they cannot run the request without its overrides.
 enum { WIRE_RUN_CHANGED = ORDER_EMIT + 1 };
 
 bool order_changes_command(const struct order *order)
@@ -60,16 +61,16 @@ const char *order_variable_problem(const struct order *order, size_t index)
     const char *variable = order->variables[index];
     size_t name_size = strcspn(variable, "=");
     if (name_size == 0 || !variable[name_size])
-        return "is not written NAME=VALUE";
+        return "is not of the form NAME=VALUE";
     if (text_starts_with(variable, "KATYDID_"))
-        return "begins with KATYDID_, and those names are set by the agent alone";
+        return "starts with KATYDID_, which is reserved for the agent";
     for (size_t i = 0; i < index; i++)
         if (strncmp(order->variables[i], variable, name_size + 1) == 0)
             return "is given twice";
     return NULL;
 }
 
-size_t order_words_size(const struct order *order)
+size_t order_override_size(const struct order *order)
 {
     size_t size = 0;
     for (size_t i = 0; i < order->argument_count; i++)
@@ -88,15 +89,15 @@ static void order_read_changes(struct codec *codec, struct order *order)
     codec_check(codec, is_changed == (order->has_arguments || order->variable_count > 0));
     codec_check(codec, order->has_arguments || order->argument_count == 0);
     codec_check(codec, !is_changed || order->from_ms == 0);
-    codec_check(codec, order_words_size(order) <= ORDER_WORDS_SIZE_MAX);
+    codec_check(codec, order_override_size(order) <= ORDER_OVERRIDE_SIZE_MAX);
     for (size_t i = 0; i < order->variable_count; i++)
         codec_check(codec, !order_variable_problem(order, i));
 }
 
-static void order_write(const void *in, struct arena *room, void *message)
+static void order_write(const void *in, struct arena *scratch, void *message)
 {
     const struct order *order = in;
-    (void)room;
+    (void)scratch;
     if (order->action == ORDER_RUN && order_changes_command(order))
         ((Katydid__Change__Order *)message)->action = WIRE_RUN_CHANGED;
 }
@@ -108,7 +109,7 @@ static void order_check(struct codec *codec, void *out)
     codec_check(codec, !order->user[0] || name_is_user(bytes_of_text(order->user)));
     order_read_changes(codec, order);
     bool is_range = order->from_ms > 0 && order->until_ms >= order->from_ms && order->action == ORDER_RUN;
-    // An order to emit names an event, and events have no lives.
+    // A request to emit names an event, and events have no incarnation.
     codec_check(codec, order->action == ORDER_EMIT ? order->life == 0 : order->life % 2 == 1);
     codec_check(codec, order->action == ORDER_CANCEL || in->run.len == 0);
     codec_check(codec, order->not_after_ms >= order->not_before_ms &&
@@ -132,8 +133,10 @@ static const struct codec_field ORDER_FIELDS[] = {
     CODEC_INSTANT(13, struct order, until_ms),
     CODEC_WORD(14, struct order, user),
     CODEC_ANY(15, struct order, has_arguments),
-    CODEC_TEXTS(16, struct order, arguments, argument_count, ORDER_ARGUMENT_COUNT_MAX, ORDER_WORDS_SIZE_MAX),
-    CODEC_TEXTS(17, struct order, variables, variable_count, ORDER_VARIABLE_COUNT_MAX, ORDER_WORDS_SIZE_MAX),
+    CODEC_TEXTS(16, struct order, arguments, argument_count, ORDER_ARGUMENT_COUNT_MAX,
+                ORDER_OVERRIDE_SIZE_MAX),
+    CODEC_TEXTS(17, struct order, variables, variable_count, ORDER_VARIABLE_COUNT_MAX,
+                ORDER_OVERRIDE_SIZE_MAX),
 };
 static const struct codec_record ORDER = {CODEC_ROWS(ORDER_FIELDS, struct order),
                                           .descriptor = &katydid__change__order__descriptor,

@@ -1,6 +1,6 @@
-// change.h - records that change what runs without defining it: pause and resume, delete, order, event.
+// change.h - records that control jobs without defining them: pause, resume, delete, run request and event.
 //
-// Decoded like everything in proto/authority.h. Each decoder returns 0 or CHANGE_MALFORMED.
+// Decoding follows the conventions of proto/authority.h. Each decoder returns 0 or CHANGE_MALFORMED.
 #ifndef PROTO_CHANGE_H
 #define PROTO_CHANGE_H
 
@@ -10,22 +10,22 @@ enum {
     CHANGE_MALFORMED = 1,
 };
 
-struct pause { // kind 21: a pause, or a resume when it lifts something
+struct pause { // kind 21: a pause, or a resume if `lifts` is not empty
     char namespace_name[NAME_ROOM];
     char name[NAME_ROOM];
-    uint64_t life; // odd
+    uint64_t life; // the job's incarnation; always odd
     uint64_t stamp;
-    int64_t until_ms; // 0: until resumed
+    int64_t until_ms; // end of the pause, or 0 for until resumed
     const struct hash *lifts;
     size_t lift_count;
     uint64_t authority_number;
-    const char *note; // NULL: none
+    const char *note; // optional comment, or NULL
 };
 
-struct removal { // kind 22
+struct removal { // kind 22: deletes a job
     char namespace_name[NAME_ROOM];
     char name[NAME_ROOM];
-    uint64_t life; // even: the deleted life + 1
+    uint64_t life; // the deleted incarnation plus 1; always even
     uint64_t stamp;
     uint64_t authority_number;
 };
@@ -39,35 +39,35 @@ enum order_action {
 enum {
     ORDER_ARGUMENT_COUNT_MAX = 64,
     ORDER_VARIABLE_COUNT_MAX = 32,
-    ORDER_WORDS_SIZE_MAX = 4096, // arguments and variables together
+    ORDER_OVERRIDE_SIZE_MAX = 4096, // total size of arguments and variables
 };
 
-struct order { // kind 23
+struct order { // kind 23: a request to run or cancel a job, or to emit an event
     uint8_t random[16];
     enum order_action action;
     char namespace_name[NAME_ROOM];
     char name[NAME_ROOM];
-    uint64_t life;                 // odd; 0 for an event
-    struct run_id run;             // cancel of one run; zero: all of the job's
-    const struct node_id *targets; // empty: whoever owns the job
+    uint64_t life;                 // the job's incarnation (odd), or 0 for an event
+    struct run_id run;             // run to cancel, or zero for all runs of the job
+    const struct node_id *targets; // nodes to run on; if empty, the job's owner decides
     size_t target_count;
     int64_t not_before_ms;
-    int64_t not_after_ms; // <= not_before + LIMIT_ORDER_MS_MAX
-    int64_t from_ms;      // run: the due times in [from, until] anew; both 0: run once, now
+    int64_t not_after_ms; // at most not_before_ms + LIMIT_ORDER_MS_MAX
+    int64_t from_ms;      // backfill the due times in [from_ms, until_ms]; both 0 to run once now
     int64_t until_ms;
     uint64_t stamp;
     uint64_t authority_number;
-    // One run now may be ordered with another command. Its signer then chooses what runs, and so names the
-    // user it runs as.
-    char user[NAME_ROOM];         // "": the command is as defined, and nothing below is set
-    bool has_arguments;           // `arguments`, be they none, stand for those behind the program
-    const char *const *arguments; // of a shell job: $1 ...
+    // A manual run may override the arguments and environment. The signer then controls what runs, and so
+    // must name the user that it runs as.
+    char user[NAME_ROOM];         // "" if nothing is overridden; the fields below are then unset
+    bool has_arguments;           // `arguments`, even if empty, replace the job's arguments
+    const char *const *arguments; // for a shell job these become $1, $2, ...
     size_t argument_count;
-    const char *const *variables; // "NAME=VALUE", set after those of the definition
+    const char *const *variables; // "NAME=VALUE" entries that override the definition's
     size_t variable_count;
 };
 
-struct event_record { // kind 50
+struct event_record { // kind 50: a custom event
     char namespace_name[NAME_ROOM];
     char name[NAME_ROOM];
     uint8_t random[16];
@@ -84,9 +84,9 @@ void removal_encode(const struct removal *removal, struct buffer *out);
 int order_decode(struct bytes body, struct arena *arena, struct order *ret) WARN_UNUSED;
 void order_encode(const struct order *order, struct buffer *out);
 bool order_changes_command(const struct order *order);
-// Why variable `index` may not be set: "has no ...". NULL: it may.
+// Returns why variable `index` is invalid, as a phrase such as "is given twice", or NULL if it is valid.
 const char *order_variable_problem(const struct order *order, size_t index);
-size_t order_words_size(const struct order *order); // what ORDER_WORDS_SIZE_MAX bounds
+size_t order_override_size(const struct order *order); // total size of arguments and variables
 int event_record_decode(struct bytes body, struct arena *arena, struct event_record *ret) WARN_UNUSED;
 void event_record_encode(const struct event_record *event, struct buffer *out);
 

@@ -6,12 +6,12 @@
 
 static void *codec_allocate(void *arena, size_t size)
 {
-    return arena_take(arena, 1, size);
+    return arena_alloc(arena, 1, size);
 }
 
-static void codec_forget(void *arena, void *memory)
+static void codec_free_nothing(void *arena, void *memory)
 {
-    (void)arena; // given back with the arena
+    (void)arena; // the memory is freed with the arena
     (void)memory;
 }
 
@@ -37,7 +37,8 @@ static bool codec_field_is_exact(const ProtobufCMessage *message, const Protobuf
     return true;
 }
 
-// Recursion ends: no message type of ours contains itself.
+// Returns true if neither the message nor any nested one has unknown fields. The recursion is bounded because
+// no message type contains itself.
 static bool codec_is_exact(const ProtobufCMessage *message)
 {
     if (message->n_unknown_fields)
@@ -63,7 +64,7 @@ void codec_instant(struct codec *codec, int64_t value)
 
 void *codec_array(struct codec *codec, size_t *count, size_t max, size_t size)
 {
-    void *array = *count && *count <= max ? arena_take(codec->arena, *count, size) : NULL;
+    void *array = *count && *count <= max ? arena_alloc(codec->arena, *count, size) : NULL;
     if (!array) {
         codec_check(codec, *count == 0);
         *count = 0;
@@ -78,7 +79,7 @@ static bool codec_is_signed(ProtobufCType type)
     return type == PROTOBUF_C_TYPE_INT32 || type == PROTOBUF_C_TYPE_SINT32 || type == PROTOBUF_C_TYPE_INT64;
 }
 
-// Of one value in protobuf-c's struct.
+// Returns the size of one value of this type in a protobuf-c struct.
 static size_t codec_wire_size(ProtobufCType type)
 {
     switch (type) {
@@ -90,7 +91,7 @@ static size_t codec_wire_size(ProtobufCType type)
     case PROTOBUF_C_TYPE_UINT64:
         return sizeof(uint64_t);
     default:
-        return sizeof(uint32_t); // also a bool's
+        return sizeof(uint32_t); // protobuf-c stores bools in 32 bits too
     }
 }
 
@@ -101,26 +102,26 @@ static uint64_t codec_read_number(struct codec *codec, const struct codec_field 
     uint64_t value = wire_load(in, codec_wire_size(type), is_signed);
     if (field->rule == CODEC_IS_COUNT)
         return value ? value : 1;
-    if (field->least == 0 && field->most == 0)
+    if (field->lower == 0 && field->upper == 0)
         return value;
-    codec_check(codec, is_signed
-                           ? (int64_t)value >= (int64_t)field->least && (int64_t)value <= (int64_t)field->most
-                           : value >= field->least && value <= field->most);
+    codec_check(codec,
+                is_signed ? (int64_t)value >= (int64_t)field->lower && (int64_t)value <= (int64_t)field->upper
+                          : value >= field->lower && value <= field->upper);
     return value;
 }
 
-// ---- names, texts, ids and bytes, which all travel as bytes ----
+// ---- names, texts and ids, all encoded as bytes ----
 
 static const char *codec_read_text(struct codec *codec, const struct codec_field *field, struct bytes in)
 {
-    if (in.size == 0 && field->may_lack)
+    if (in.size == 0 && field->is_optional)
         return NULL;
-    const char *text = name_is_text(in, field->most) ? arena_text(codec->arena, in) : NULL;
+    const char *text = name_is_text(in, field->upper) ? arena_text(codec->arena, in) : NULL;
     codec_check(codec, text != NULL);
     return text ? text : "";
 }
 
-// "namespace/name". Otherwise "".
+// Decodes a "namespace/name" job name, or fails the codec if it is invalid.
 static void codec_read_job(struct codec *codec, struct bytes in, char ret_job[NAME_JOB_ROOM])
 {
     char text[NAME_JOB_ROOM] = "", namespace_name[NAME_ROOM], name[NAME_ROOM];
@@ -135,19 +136,19 @@ static void codec_read_job(struct codec *codec, struct bytes in, char ret_job[NA
 static struct bytes codec_read_bytes(struct codec *codec, const struct codec_field *field, struct bytes in)
 {
     size_t size = in.size;
-    uint8_t *copy = codec_array(codec, &size, field->most, 1);
+    uint8_t *copy = codec_array(codec, &size, field->upper, 1);
     if (size)
         memcpy(copy, in.data, size);
     return bytes_of(copy, size);
 }
 
-// Into an array of chars or bytes in the struct, whose rest was zero.
+// Validates a value and copies it into a zeroed, fixed-size array member.
 static void codec_read_array(struct codec *codec, const struct codec_field *field, struct bytes in, void *out)
 {
     bool holds = field->rule == CODEC_IS_NAME   ? name_is_valid(in)
-                 : field->rule == CODEC_IS_WORD ? name_is_text(in, field->most)
+                 : field->rule == CODEC_IS_WORD ? name_is_text(in, field->upper)
                                                 : in.size == field->size;
-    codec_check(codec, holds || (field->may_lack && in.size == 0));
+    codec_check(codec, holds || (field->is_optional && in.size == 0));
     if (holds && in.size)
         memcpy(out, in.data, in.size);
 }
@@ -179,7 +180,7 @@ static void codec_read_data(struct codec *codec, const struct codec_field *field
 
 static ProtobufCBinaryData codec_put(const void *data, size_t size)
 {
-    // Packing only reads, but protobuf-c has one type for both directions.
+    // The cast drops const: protobuf-c uses one type for both directions, but packing only reads.
     return (ProtobufCBinaryData){size, (uint8_t *)(uintptr_t)data};
 }
 
@@ -214,7 +215,7 @@ static ProtobufCBinaryData codec_write_data(const struct codec_field *field, con
         return codec_put(bytes.data, bytes.size);
     default:
         assert(field->rule == CODEC_IS_ID);
-        return codec_put(in, field->may_lack && codec_is_zero(in, field->size) ? 0 : field->size);
+        return codec_put(in, field->is_optional && codec_is_zero(in, field->size) ? 0 : field->size);
     }
 }
 
@@ -227,7 +228,7 @@ static void codec_read_part(struct codec *codec, const struct codec_field *field
     if (message)
         codec_read(codec, field->part, message, out);
     else
-        codec_check(codec, field->may_lack);
+        codec_check(codec, field->is_optional);
 }
 
 static void codec_read_value(struct codec *codec, const struct codec_field *field, ProtobufCType type,
@@ -260,7 +261,7 @@ static void codec_read_list(struct codec *codec, const struct codec_field *field
     const uint8_t *in;
     memcpy(&count, message + wire->quantifier_offset, sizeof count);
     memcpy(&in, message + wire->offset, sizeof in);
-    uint8_t *items = codec_array(codec, &count, field->count_most, field->size);
+    uint8_t *items = codec_array(codec, &count, field->count_max, field->size);
     for (size_t i = 0; i < count; i++)
         codec_read_value(codec, field, wire->type, in + i * codec_wire_size(wire->type),
                          items + i * field->size);
@@ -270,18 +271,19 @@ static void codec_read_list(struct codec *codec, const struct codec_field *field
     memcpy(out + field->count_offset, &count, sizeof count);
 }
 
-// Rows mostly come in the order of their numbers, as the descriptor's fields do: `after` is that of the last.
+// Returns the descriptor of a field number. Tries the field following `after` first, because rows are usually
+// in field order.
 static const ProtobufCFieldDescriptor *codec_find(const ProtobufCMessageDescriptor *descriptor,
                                                   uint16_t number, const ProtobufCFieldDescriptor *after)
 {
     const ProtobufCFieldDescriptor *wire = after ? after + 1 : descriptor->fields;
     if (wire == descriptor->fields + descriptor->n_fields || wire->id != number)
         wire = protobuf_c_message_descriptor_get_field(descriptor, number);
-    assert(wire); // a row speaks of a field in the .proto file
+    assert(wire); // every row must name a field of the .proto file
     return wire;
 }
 
-// Recursion ends: no message type of ours contains itself.
+// The recursion is bounded because no message type contains itself.
 void codec_read(struct codec *codec, const struct codec_record *record, const void *message, void *out)
 {
     const ProtobufCMessageDescriptor *descriptor = ((const ProtobufCMessage *)message)->descriptor;
@@ -305,9 +307,9 @@ int codec_decode(const struct codec_record *record, struct bytes body, struct ar
 {
     CLEANUP(arena_deinit) struct arena scratch = {0};
     struct codec codec = {.arena = arena, .failed = true};
-    if (record->body_most && body.size > record->body_most)
+    if (record->body_max && body.size > record->body_max)
         return CODEC_MALFORMED;
-    ProtobufCAllocator allocator = {codec_allocate, codec_forget, &scratch};
+    ProtobufCAllocator allocator = {codec_allocate, codec_free_nothing, &scratch};
     arena_allow(&scratch, body.size);
     const ProtobufCMessage *message =
         protobuf_c_message_unpack(record->descriptor, &allocator, body.size, body.data);
@@ -324,19 +326,19 @@ int codec_decode(const struct codec_record *record, struct bytes body, struct ar
 
 // ---- writing ----
 
-static void *codec_put_room(struct arena *room, size_t count, size_t size)
+static void *codec_alloc(struct arena *scratch, size_t count, size_t size)
 {
-    room->ceiling = SIZE_MAX; // ours, not a peer's: bounded by what is encoded
-    void *memory = arena_take(room, count, size);
+    scratch->ceiling = SIZE_MAX; // no limit is needed: this is our own data, not a peer's
+    void *memory = arena_alloc(scratch, count, size);
     assert(memory);
     return memory;
 }
 
 static void codec_write_value(const struct codec_field *field, const ProtobufCFieldDescriptor *wire,
-                              const void *in, struct arena *room, void *out)
+                              const void *in, struct arena *scratch, void *out)
 {
     if (wire->type == PROTOBUF_C_TYPE_MESSAGE) {
-        const void *part = codec_write(field->part, wire->descriptor, in, room);
+        const void *part = codec_write(field->part, wire->descriptor, in, scratch);
         memcpy(out, &part, sizeof part);
     } else if (wire->type == PROTOBUF_C_TYPE_BYTES) {
         ProtobufCBinaryData data = codec_write_data(field, in);
@@ -350,7 +352,7 @@ static void codec_write_value(const struct codec_field *field, const ProtobufCFi
 }
 
 static void codec_write_list(const struct codec_field *field, const ProtobufCFieldDescriptor *wire,
-                             const uint8_t *in, struct arena *room, uint8_t *message)
+                             const uint8_t *in, struct arena *scratch, uint8_t *message)
 {
     size_t count, size = codec_wire_size(wire->type);
     const uint8_t *items;
@@ -358,17 +360,17 @@ static void codec_write_list(const struct codec_field *field, const ProtobufCFie
     memcpy(&items, in + field->offset, sizeof items);
     if (!count)
         return;
-    uint8_t *out = codec_put_room(room, count, size);
+    uint8_t *out = codec_alloc(scratch, count, size);
     for (size_t i = 0; i < count; i++)
-        codec_write_value(field, wire, items + i * field->size, room, out + i * size);
+        codec_write_value(field, wire, items + i * field->size, scratch, out + i * size);
     memcpy(message + wire->quantifier_offset, &count, sizeof count);
     memcpy(message + wire->offset, &out, sizeof out);
 }
 
 void *codec_write(const struct codec_record *record, const ProtobufCMessageDescriptor *descriptor,
-                  const void *in, struct arena *room)
+                  const void *in, struct arena *scratch)
 {
-    uint8_t *message = codec_put_room(room, 1, descriptor->sizeof_message);
+    uint8_t *message = codec_alloc(scratch, 1, descriptor->sizeof_message);
     const uint8_t *from = in;
     const ProtobufCFieldDescriptor *wire = NULL;
     protobuf_c_message_init(descriptor, message);
@@ -376,17 +378,17 @@ void *codec_write(const struct codec_record *record, const ProtobufCMessageDescr
         const struct codec_field *field = &record->fields[i];
         wire = codec_find(descriptor, field->number, wire);
         if (wire->label == PROTOBUF_C_LABEL_REPEATED)
-            codec_write_list(field, wire, from, room, message);
+            codec_write_list(field, wire, from, scratch, message);
         else
-            codec_write_value(field, wire, from + field->offset, room, message + wire->offset);
+            codec_write_value(field, wire, from + field->offset, scratch, message + wire->offset);
     }
     if (record->write)
-        record->write(in, room, message);
+        record->write(in, scratch, message);
     return message;
 }
 
 struct codec_sink {
-    ProtobufCBuffer base; // first
+    ProtobufCBuffer base; // must be the first member
     struct buffer *out;
 };
 
@@ -397,13 +399,13 @@ static void codec_append(ProtobufCBuffer *sink, size_t size, const uint8_t *data
 
 void codec_encode(const struct codec_record *record, const void *in, struct buffer *out)
 {
-    CLEANUP(arena_deinit) struct arena room = {0};
+    CLEANUP(arena_deinit) struct arena scratch = {0};
     struct codec_sink sink = {{codec_append}, out};
-    protobuf_c_message_pack_to_buffer(codec_write(record, record->descriptor, in, &room), &sink.base);
+    protobuf_c_message_pack_to_buffer(codec_write(record, record->descriptor, in, &scratch), &sink.base);
 }
 
 static const struct codec_field LABEL[] = {
     CODEC_NAME(1, struct label, key),
-    {CODEC_ROW(2, CODEC_IS_WORD, struct label, value), .most = LIMIT_LABEL_VALUE_SIZE_MAX},
+    {CODEC_ROW(2, CODEC_IS_WORD, struct label, value), .upper = LIMIT_LABEL_VALUE_SIZE_MAX},
 };
 const struct codec_record codec_label = {CODEC_ROWS(LABEL, struct label)};

@@ -10,22 +10,22 @@ const char *const conditions_keys[] = {
     "link",  "unmetered", "command"};
 
 static const struct {
-    uint32_t most;    // of its limit; 0: it has none
-    const char *unit; // may follow the number
-    const char *belongs;
+    uint32_t max;     // largest valid limit, or 0 if the kind has no limit
+    const char *unit; // optional suffix of the number
+    const char *expected;
 } KINDS[] = {
-    [CONDITIONS_MAINS] = {0, "", "yes belongs here; leave it out if it does not matter"},
-    [CONDITIONS_BATTERY] = {100, "%", "percent belong here, above 0 and up to 100"},
-    [CONDITIONS_LOAD] = {100000, "", "a load above 0 belongs here, like 2 or 0.75"},
-    [CONDITIONS_TEMPERATURE] = {200, "C", "degrees Celsius belong here, above 0 and up to 200"},
-    [CONDITIONS_MEMORY_PRESSURE] = {100, "%", "percent belong here, above 0 and up to 100"},
-    [CONDITIONS_IO_PRESSURE] = {100, "%", "percent belong here, above 0 and up to 100"},
-    [CONDITIONS_LINK] = {0, "", "the name of an interface belongs here, like eth0, or any"},
-    [CONDITIONS_UNMETERED] = {0, "", "yes belongs here; leave it out if it does not matter"},
-    [CONDITIONS_COMMAND] = {0, "", "a line for the shell belongs here, of 1 to 1024 bytes"},
+    [CONDITIONS_MAINS] = {0, "", "must be yes; leave it out if not required"},
+    [CONDITIONS_BATTERY] = {100, "%", "must be a percentage above 0 and up to 100"},
+    [CONDITIONS_LOAD] = {100000, "", "must be a load above 0, like 2 or 0.75"},
+    [CONDITIONS_TEMPERATURE] = {200, "C", "must be degrees Celsius, above 0 and up to 200"},
+    [CONDITIONS_MEMORY_PRESSURE] = {100, "%", "must be a percentage above 0 and up to 100"},
+    [CONDITIONS_IO_PRESSURE] = {100, "%", "must be a percentage above 0 and up to 100"},
+    [CONDITIONS_LINK] = {0, "", "must be an interface name, like eth0, or any"},
+    [CONDITIONS_UNMETERED] = {0, "", "must be yes; leave it out if not required"},
+    [CONDITIONS_COMMAND] = {0, "", "must be a shell command of 1 to 1024 bytes"},
 };
 
-// It becomes part of a path.
+// The check is strict because the name becomes part of a path under /sys.
 bool conditions_is_link(const char *name)
 {
     size_t size = strlen(name);
@@ -37,8 +37,8 @@ bool conditions_is_link(const char *name)
 
 static bool is_valid(const struct conditions_item *item)
 {
-    uint32_t most = KINDS[item->kind].most;
-    if (item->limit_centi > most * 100 || (most && !item->limit_centi))
+    uint32_t max = KINDS[item->kind].max;
+    if (item->limit_centi > max * 100 || (max && !item->limit_centi))
         return false;
     if (item->kind == CONDITIONS_LINK)
         return item->text && conditions_is_link(item->text);
@@ -102,7 +102,7 @@ const char *conditions_parse(enum conditions_kind kind, const char *value, struc
 {
     struct conditions_item item = {.kind = kind};
     bool is_read = true;
-    if (KINDS[kind].most) {
+    if (KINDS[kind].max) {
         int64_t centi = 0;
         const char *rest = conditions_parse_centi(value, &centi);
         is_read = rest && (!*rest || strcmp(rest + (rest[0] == ' ' && rest[1]), KINDS[kind].unit) == 0);
@@ -113,15 +113,15 @@ const char *conditions_parse(enum conditions_kind kind, const char *value, struc
         is_read = strcmp(value, "yes") == 0 || strcmp(value, "true") == 0;
     }
     if (!is_read || !is_valid(&item))
-        return KINDS[kind].belongs;
+        return KINDS[kind].expected;
     *ret_item = item;
     return NULL;
 }
 
-const char *conditions_print(const struct conditions_item *item, char room[CONDITIONS_NUMBER_ROOM])
+const char *conditions_print(const struct conditions_item *item, char buffer[CONDITIONS_NUMBER_ROOM])
 {
     if (!item->limit_centi)
         return item->text ? item->text : "yes";
-    conditions_print_centi(item->limit_centi, room);
-    return room;
+    conditions_print_centi(item->limit_centi, buffer);
+    return buffer;
 }

@@ -1,36 +1,37 @@
-// conditions.h - what must be true of a machine before a run starts on it: the `when` of a job.
+// conditions.h - job conditions (`when`): the state that a machine must be in before a run starts on it.
 //
-// They are part of the signed definition. The runner judges them, for it alone can look
-// (node/io/runner/when/); the core lets a due time wait for them (node/core/schedule/condition.h).
+// Conditions are part of the signed definition. The runner evaluates them, because only it can read the
+// sensors (node/io/runner/when/); the core holds a due run until they are met
+// (node/core/schedule/condition.h).
 #ifndef PROTO_CONDITIONS_H
 #define PROTO_CONDITIONS_H
 
 #include "proto/base.h"
 
-#define CONDITIONS_ANY_LINK "any" // whichever has a default route
+#define CONDITIONS_ANY_LINK "any" // any interface with a default route
 
 enum conditions_kind {
     CONDITIONS_MAINS = 1,
-    CONDITIONS_BATTERY, // on mains, or the batteries hold at least `limit` percent
-    CONDITIONS_LOAD,    // this and the next three: below `limit`
+    CONDITIONS_BATTERY, // on mains power, or charged to at least `limit` percent
+    CONDITIONS_LOAD,    // this and the next three must be below `limit`
     CONDITIONS_TEMPERATURE,
     CONDITIONS_MEMORY_PRESSURE,
     CONDITIONS_IO_PRESSURE,
-    CONDITIONS_LINK, // `text` is up
+    CONDITIONS_LINK, // the interface named by `text` is up
     CONDITIONS_UNMETERED,
-    CONDITIONS_COMMAND, // `text`, a line for /bin/sh, ends with 0
+    CONDITIONS_COMMAND, // the shell command `text` exits with 0
 };
 
 enum {
     CONDITIONS_COUNT_MAX = CONDITIONS_COMMAND, // one of each kind
-    CONDITIONS_LINK_ROOM = 16,                 // as the kernel has it
+    CONDITIONS_LINK_ROOM = 16,                 // the kernel's IFNAMSIZ
     CONDITIONS_NUMBER_ROOM = 24,
 };
 
 struct conditions_item {
-    enum conditions_kind kind; // first: no two of a list have the same
-    uint32_t limit_centi;      // in hundredths; 0: its kind has none
-    const char *text;          // NULL: its kind has none
+    enum conditions_kind kind; // must be first: it is the list's unique key
+    uint32_t limit_centi;      // threshold in hundredths, or 0 if the kind has none
+    const char *text;          // interface name or command, or NULL if the kind has none
 };
 
 struct conditions { // all must hold
@@ -46,18 +47,21 @@ extern const struct codec_record conditions_record;
             .part = &conditions_record                                                                       \
     }
 
-// What people call them: conditions_keys[kind - 1].
+// The job-file key of each condition, indexed by kind - 1.
 extern const char *const conditions_keys[CONDITIONS_COUNT_MAX];
 
-const char *conditions_command(const struct conditions *conditions); // NULL: none
-bool conditions_is_link(const char *name);                           // could an interface be called so?
+// Returns NULL if there is no command condition
+const char *conditions_command(const struct conditions *conditions);
+bool conditions_is_link(const char *name); // true for a valid interface name
 
-// NULL, or what belongs there. The item borrows `value`.
+// Parses a condition's value. Returns NULL on success, or a message that says what was expected. The item
+// borrows `value`.
 const char *conditions_parse(enum conditions_kind kind, const char *value, struct conditions_item *ret_item);
-// The value as it is read; it may stand in `room`.
-const char *conditions_print(const struct conditions_item *item, char room[CONDITIONS_NUMBER_ROOM]);
+// Returns the value in the syntax that conditions_parse accepts, using `buffer` if needed.
+const char *conditions_print(const struct conditions_item *item, char buffer[CONDITIONS_NUMBER_ROOM]);
 
-// "12", "0.5", "3.25" as hundredths. Returns what follows the number; NULL: there is none, or it is huge.
+// Parses a decimal such as "12" or "3.25" into hundredths. Returns the text after it, or NULL if there is no
+// number or it is too large.
 const char *conditions_parse_centi(const char *text, int64_t *ret_centi);
 void conditions_print_centi(int64_t centi, char out[CONDITIONS_NUMBER_ROOM]);
 

@@ -35,11 +35,11 @@ static const struct codec_field REQUEST_FIELDS[] = {
 };
 static const struct codec_record REQUEST = {CODEC_ROWS(REQUEST_FIELDS, struct control_request),
                                             .descriptor = &katydid__control__request__descriptor,
-                                            .body_most = LIMIT_CONTROL_FRAME_SIZE_MAX};
+                                            .body_max = LIMIT_CONTROL_FRAME_SIZE_MAX};
 
 CODEC_FUNCTIONS(control_request, struct control_request, REQUEST);
 
-// ---- the parts of a reply ----
+// ---- reply payloads ----
 
 static const struct codec_field PROBLEM_FIELDS[] = {
     CODEC_NUMBER(1, struct control_problem, matter, 0, CONTROL_OF_MORE),
@@ -85,7 +85,7 @@ static const struct codec_field STATUS_FIELDS[] = {
     CODEC_ANY(34, struct control_status, clock_peers),
     CODEC_ANY(35, struct control_status, clock_offset_ms),
     CODEC_ANY(36, struct control_status, isolated),
-    CODEC_ANY(37, struct control_status, is_copy),
+    CODEC_ANY(37, struct control_status, is_clone),
     CODEC_PARTS(40, struct control_status, findings, finding_count, CONTROL_NAME_COUNT_MAX,
                 struct control_problem, &PROBLEM),
 };
@@ -107,8 +107,8 @@ static const struct codec_field MEMBER_FIELDS[] = {
     CODEC_ANY(14, struct control_member, clock_known),
     CODEC_ANY(15, struct control_member, isolated),
     RESOURCES_ROW(16, struct control_member, capacity),
-    CODEC_TEXT(40, struct control_member, copy_address, LIMIT_TEXT_SIZE_MAX),
-    CODEC_ANY(80, struct control_member, only_streams),
+    CODEC_TEXT(40, struct control_member, clone_address, LIMIT_TEXT_SIZE_MAX),
+    CODEC_ANY(80, struct control_member, is_tcp_only),
     CODEC_ANY(81, struct control_member, lacks_zones),
 };
 
@@ -132,7 +132,7 @@ static const struct codec_field JOB_FIELDS[] = {
     CODEC_TEXT(41, struct control_job, where, LIMIT_TEXT_SIZE_MAX),
     CODEC_ANY(42, struct control_job, conflict_total),
     CODEC_NUMBERS(43, struct control_job, next_times_ms, next_time_count, CONTROL_NEXT_TIME_COUNT, 0, 0),
-    CODEC_ANY(44, struct control_job, needs_person),
+    CODEC_ANY(44, struct control_job, needs_attention),
 };
 
 static const struct codec_field RUN_FIELDS[] = {
@@ -167,7 +167,7 @@ static const struct codec_field RUN_FIELDS[] = {
     CODEC_ANY(70, struct control_run, duplicate_count),
 };
 
-// Whether there is a run, and whether it is a duplicate, is told by the id alone.
+// Sets `has_run` and `is_duplicate`, which are encoded only by the presence of the ids.
 static void read_run(struct codec *codec, void *out)
 {
     const Katydid__Control__Run *in = codec->message;
@@ -177,11 +177,11 @@ static void read_run(struct codec *codec, void *out)
     run->is_duplicate = in->duplicate_of.len > 0;
 }
 
-static void write_run(const void *in, struct arena *room, void *message)
+static void write_run(const void *in, struct arena *scratch, void *message)
 {
     const struct control_run *run = in;
     Katydid__Control__Run *out = message;
-    (void)room;
+    (void)scratch;
     out->run.len = run->has_run ? sizeof run->run : 0;
     out->duplicate_of.len = run->is_duplicate ? sizeof run->duplicate_of : 0;
 }
@@ -217,11 +217,11 @@ static void read_why(struct codec *codec, void *out)
     why->has_run = in->run.len > 0;
 }
 
-static void write_why(const void *in, struct arena *room, void *message)
+static void write_why(const void *in, struct arena *scratch, void *message)
 {
     const struct control_why *why = in;
     Katydid__Control__Why *out = message;
-    (void)room;
+    (void)scratch;
     out->run.len = why->has_run ? sizeof why->run : 0;
 }
 
@@ -246,7 +246,7 @@ static const struct codec_field OWNER_FIELDS[] = {
     CODEC_JOB_TEXT(1, struct control_owner, job),
     CODEC_TEXT(2, struct control_owner, owner, LIMIT_TEXT_SIZE_MAX),
     CODEC_TEXTS(3, struct control_owner, keepers, keeper_count, CONTROL_NAME_COUNT_MAX, LIMIT_TEXT_SIZE_MAX),
-    CODEC_ANY(40, struct control_owner, is_each),
+    CODEC_ANY(40, struct control_owner, is_per_node),
 };
 
 static const struct codec_field TALLY_FIELDS[] = {
@@ -257,10 +257,11 @@ static const struct codec_field TALLY_FIELDS[] = {
 
 static const struct codec_field WATCH_FIELDS[] = {
     CODEC_ANY(1, struct control_watch, wall_ms),
-    CODEC_ANY(2, struct control_watch, left_out_count),
+    CODEC_ANY(2, struct control_watch, dropped_count),
 };
 
-// Other nodes tell these two (node/core/api/api_queue.c), so all is bounded.
+// Queues and their entries also arrive from other nodes (node/core/api/api_queue.c), so their values are
+// bounded.
 static const struct codec_field QUEUE_FIELDS[] = {
     CODEC_TEXT(1, struct control_queue, node, LIMIT_NAME_SIZE_MAX),
     CODEC_TEXT(2, struct control_queue, discipline, LIMIT_NAME_SIZE_MAX),
@@ -274,30 +275,30 @@ static const struct codec_field QUEUE_FIELDS[] = {
 };
 
 static const struct codec_field TURN_FIELDS[] = {
-    CODEC_TEXT(1, struct control_turn, node, LIMIT_NAME_SIZE_MAX),
-    CODEC_JOB_TEXT(2, struct control_turn, job),
-    CODEC_ID_OR_ZERO(3, struct control_turn, run),
-    CODEC_NUMBER(4, struct control_turn, state, 0, CONTROL_FROZEN),
-    CODEC_NUMBER(5, struct control_turn, priority, 0, 100),
-    CODEC_INSTANT(6, struct control_turn, due_ms),
-    CODEC_SPAN(7, struct control_turn, waited_ms),
-    CODEC_SPAN(8, struct control_turn, ran_ms),
-    CODEC_SPAN(9, struct control_turn, frozen_ms),
-    CODEC_SPAN(10, struct control_turn, length_ms),
-    CODEC_SPAN(11, struct control_turn, spread_ms),
-    CODEC_NUMBER(12, struct control_turn, length_from, 0, CONTROL_LENGTH_LEARNT),
-    CODEC_INSTANT(13, struct control_turn, start_ms),
-    CODEC_INSTANT(14, struct control_turn, end_ms),
-    CODEC_ANY(15, struct control_turn, is_guess),
-    CODEC_JOB_TEXT(16, struct control_turn, behind),
-    CODEC_NUMBER(17, struct control_turn, behind_priority, 0, 100),
-    CODEC_NAME_OR_EMPTY(30, struct control_turn, group),
-    CODEC_ANY(31, struct control_turn, group_limit),
-    CODEC_ANY(32, struct control_turn, group_held),
-    CODEC_NAME_OR_EMPTY(33, struct control_turn, group_awaited),
+    CODEC_TEXT(1, struct control_queue_entry, node, LIMIT_NAME_SIZE_MAX),
+    CODEC_JOB_TEXT(2, struct control_queue_entry, job),
+    CODEC_ID_OR_ZERO(3, struct control_queue_entry, run),
+    CODEC_NUMBER(4, struct control_queue_entry, state, 0, CONTROL_FROZEN),
+    CODEC_NUMBER(5, struct control_queue_entry, priority, 0, 100),
+    CODEC_INSTANT(6, struct control_queue_entry, due_ms),
+    CODEC_SPAN(7, struct control_queue_entry, waited_ms),
+    CODEC_SPAN(8, struct control_queue_entry, ran_ms),
+    CODEC_SPAN(9, struct control_queue_entry, frozen_ms),
+    CODEC_SPAN(10, struct control_queue_entry, length_ms),
+    CODEC_SPAN(11, struct control_queue_entry, spread_ms),
+    CODEC_NUMBER(12, struct control_queue_entry, length_from, 0, CONTROL_LENGTH_LEARNT),
+    CODEC_INSTANT(13, struct control_queue_entry, start_ms),
+    CODEC_INSTANT(14, struct control_queue_entry, end_ms),
+    CODEC_ANY(15, struct control_queue_entry, is_guess),
+    CODEC_JOB_TEXT(16, struct control_queue_entry, behind),
+    CODEC_NUMBER(17, struct control_queue_entry, behind_priority, 0, 100),
+    CODEC_NAME_OR_EMPTY(30, struct control_queue_entry, group),
+    CODEC_ANY(31, struct control_queue_entry, group_limit),
+    CODEC_ANY(32, struct control_queue_entry, group_held),
+    CODEC_NAME_OR_EMPTY(33, struct control_queue_entry, group_awaited),
 };
 
-// Other nodes tell their meters too; later builds may have more to count.
+// Metrics also arrive from other nodes; this limit allows for later versions with more counters.
 enum { METER_ROW_COUNT_MAX = 64 };
 
 static const struct codec_field OUTCOME_FIELDS[] = {
@@ -344,13 +345,13 @@ static const struct codec_field METER_FIELDS[] = {
 };
 
 static const struct codec_field STANDING_FIELDS[] = {
-    CODEC_JOB_TEXT(1, struct control_standing, job),
-    CODEC_ANY(2, struct control_standing, paused),
-    CODEC_ANY(3, struct control_standing, known),
-    CODEC_ANY(4, struct control_standing, failing),
-    CODEC_INSTANT(5, struct control_standing, last_success_ms),
-    CODEC_INSTANT(6, struct control_standing, last_failure_ms),
-    CODEC_NUMBER(7, struct control_standing, last_failure, 0, LEDGER_OK),
+    CODEC_JOB_TEXT(1, struct control_job_health, job),
+    CODEC_ANY(2, struct control_job_health, paused),
+    CODEC_ANY(3, struct control_job_health, known),
+    CODEC_ANY(4, struct control_job_health, failing),
+    CODEC_INSTANT(5, struct control_job_health, last_success_ms),
+    CODEC_INSTANT(6, struct control_job_health, last_failure_ms),
+    CODEC_NUMBER(7, struct control_job_health, last_failure, 0, LEDGER_OK),
 };
 
 #define PART(member, rows, type, reader, writer)                                                             \
@@ -362,7 +363,7 @@ static const struct codec_field STANDING_FIELDS[] = {
         }                                                                                                    \
     }
 
-// By the kind of the reply: where protobuf-c points to its part.
+// For each reply kind, the offset of its payload pointer in the protobuf-c message, and the payload's table.
 static const struct {
     size_t offset;
     struct codec_record record;
@@ -377,21 +378,21 @@ static const struct {
     [CONTROL_REPLY_STORY] = PART(story, STORY_FIELDS, struct control_story, NULL, NULL),
     [CONTROL_REPLY_OWNER] = PART(owner, OWNER_FIELDS, struct control_owner, NULL, NULL),
     [CONTROL_REPLY_QUEUE] = PART(queue, QUEUE_FIELDS, struct control_queue, NULL, NULL),
-    [CONTROL_REPLY_TURN] = PART(turn, TURN_FIELDS, struct control_turn, NULL, NULL),
+    [CONTROL_REPLY_TURN] = PART(turn, TURN_FIELDS, struct control_queue_entry, NULL, NULL),
     [CONTROL_REPLY_TALLY] = PART(tally, TALLY_FIELDS, struct control_tally, NULL, NULL),
     [CONTROL_REPLY_WATCH] = PART(watch, WATCH_FIELDS, struct control_watch, NULL, NULL),
     [CONTROL_REPLY_METER] = PART(meter, METER_FIELDS, struct control_meter, NULL, NULL),
-    [CONTROL_REPLY_STANDING] = PART(standing, STANDING_FIELDS, struct control_standing, NULL, NULL),
+    [CONTROL_REPLY_STANDING] = PART(standing, STANDING_FIELDS, struct control_job_health, NULL, NULL),
 };
 
-// ---- a reply ----
+// ---- replies ----
 
 static const struct codec_field RECORD_FIELDS[] = {
     CODEC_BYTES(19, struct control_reply, is.record, LIMIT_RECORD_SIZE_MAX),
 };
 static const struct codec_record RECORD = {CODEC_ROWS(RECORD_FIELDS, struct control_reply)};
 
-// The part that goes with the kind; a reply without it is refused.
+// Decodes the payload that belongs to the reply's kind, and fails if it is missing.
 static void read_reply(struct codec *codec, void *out)
 {
     struct control_reply *reply = out;
@@ -409,17 +410,17 @@ static void read_reply(struct codec *codec, void *out)
     }
 }
 
-static void write_reply(const void *in, struct arena *room, void *message)
+static void write_reply(const void *in, struct arena *scratch, void *message)
 {
     const struct control_reply *reply = in;
     Katydid__Control__Reply *out = message;
-    if (reply->kind == CONTROL_REPLY_RECORD) // packing only reads
+    if (reply->kind == CONTROL_REPLY_RECORD) // dropping const is safe, because packing only reads
         out->record =
             (ProtobufCBinaryData){reply->is.record.size, (uint8_t *)(uintptr_t)reply->is.record.data};
     if (reply->kind == CONTROL_REPLY_END || reply->kind == CONTROL_REPLY_RECORD)
         return;
     const struct codec_record *record = &PARTS[reply->kind].record;
-    const void *part = codec_write(record, record->descriptor, &reply->is, room);
+    const void *part = codec_write(record, record->descriptor, &reply->is, scratch);
     memcpy((uint8_t *)message + PARTS[reply->kind].offset, &part, sizeof part);
 }
 
@@ -435,7 +436,7 @@ static const struct codec_field REPLY_FIELDS[] = {
 };
 static const struct codec_record REPLY = {
     CODEC_ROWS(REPLY_FIELDS, struct control_reply), .descriptor = &katydid__control__reply__descriptor,
-    .body_most = LIMIT_CONTROL_FRAME_SIZE_MAX, .read = read_reply, .write = write_reply};
+    .body_max = LIMIT_CONTROL_FRAME_SIZE_MAX, .read = read_reply, .write = write_reply};
 
 CODEC_FUNCTIONS(control_reply, struct control_reply, REPLY);
 
@@ -447,7 +448,7 @@ int64_t control_run_took_ms(const struct control_run *run)
     return elapsed_ms - (int64_t)MIN_OF(run->usage.frozen_ms, (uint64_t)elapsed_ms);
 }
 
-bool control_is_for_guests(enum control_request_kind kind)
+bool control_is_unprivileged(enum control_request_kind kind)
 {
     switch (kind) {
     case CONTROL_STATUS:

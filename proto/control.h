@@ -1,10 +1,11 @@
-// control.h - the only API: requests of the command line, replies of the agent.
+// control.h - the control protocol: requests from the command line and the agent's replies. This is the
+// agent's only API.
 //
-// Both travel over DIR/control (a Unix socket) as u32 length + message, at most
-// LIMIT_CONTROL_FRAME_SIZE_MAX. A request is answered by a row of replies; the one with `last` set
-// ends it and carries the exit status. The agent signs nothing for anyone: changes arrive as records
-// that are already signed (CONTROL_PUT). Decoded into an arena like proto/authority.h. Times are unix
-// milliseconds and 0 means none; texts that may be absent are "" and never NULL.
+// Messages go over the Unix socket DIR/control as a u32 length and a body of at most
+// LIMIT_CONTROL_FRAME_SIZE_MAX. A request is answered by a sequence of replies; the final one has `last` set
+// and carries the exit status. The agent never signs for an operator: changes arrive as signed records
+// (CONTROL_PUT). Decoding follows proto/authority.h. Times are Unix milliseconds, with 0 for none; absent
+// texts are "", never NULL.
 #ifndef PROTO_CONTROL_H
 #define PROTO_CONTROL_H
 
@@ -14,7 +15,7 @@
 
 enum {
     CONTROL_MALFORMED = 1,
-    CONTROL_RECORD_COUNT_MAX = 512, // in one put: the agent does nothing else while it verifies them
+    CONTROL_RECORD_COUNT_MAX = 512, // records per put; verifying them blocks the agent
     CONTROL_NAME_COUNT_MAX = 512,
     CONTROL_NEXT_TIME_COUNT = 5,
 };
@@ -22,49 +23,53 @@ enum {
 enum control_request_kind {
     CONTROL_STATUS = 1,
     CONTROL_MEMBERS,
-    CONTROL_AUTHORITY, // genesis and authority entries from from_number on, then node records: reply.record
-    CONTROL_PUT, // take these signed records: one reply.put each; with `follow` at once, as more are to come:
-                 // who hears the answer to a later one without it knows that all are durable
-    // reply.job each, by name: those that pass `search`, `failed`, `paused`, `conflicts`, `node` and `after`;
-    // with at_ms those due until then, the soonest first; with `limit` so many, then reply.tally. With
-    // `names` instead what is signed of those alone, in this order
+    CONTROL_AUTHORITY, // reply.record for genesis, authority entries from from_number on, then node records
+    // Stores signed records, with one reply.put each. With `follow` the reply is immediate; the reply to a
+    // later put without it means that all are durable
+    CONTROL_PUT,
+    // Lists jobs by name as reply.job, filtered by `search`, `failed`, `paused`, `conflicts`, `node` and
+    // `after`. With at_ms, lists those due by then, soonest first. With `limit`, ends with reply.tally. With
+    // `names`, returns only the signed records of those jobs, in that order.
     CONTROL_JOBS,
-    CONTROL_JOB, // one; of a deleted name its life alone
-    // reply.run each, the newest first. With until_ms a page of that window: all its due times that are later
-    // than the end's next_ms, which is the until_ms of the next page. Stretches are cut to fit, and `limit`
-    // only says how large a page is to be, roughly.
+    CONTROL_JOB, // one job; for a deleted job, only its incarnation
+    // Lists runs as reply.run, newest first. With until_ms, returns one page of that window: all due times
+    // after the final reply's next_ms, which is the until_ms of the next page. Ranges are cut to fit the
+    // page, and `limit` is only its approximate size.
     CONTROL_RUNS,
-    CONTROL_LOGS, // of `run`, or of the last run of `job`; of a whole reply.run for each part instead
-    CONTROL_WHY,  // reply.why, reply.run for each part, reply.story each
-    // reply.owner of `job`, as if `names` were dead. Without a job: of each that one of them owns now
-    // (`limit`, `after`; with `failed` those that nobody would inherit), then reply.tally
+    CONTROL_LOGS, // output of `run`, or of the last run of `job`; for a fan-out run, reply.run per task
+    CONTROL_WHY,  // reply.why, then reply.run per task and reply.story per event-log entry
+    // Returns reply.owner for `job`, assuming that the nodes in `names` are dead. Without a job, does so for
+    // each job that those nodes own (paged by `limit` and `after`; with `failed`, only jobs that no node
+    // could take over), then sends reply.tally.
     CONTROL_OWNER,
     CONTROL_DRAIN,
     CONTROL_LEAVE,
-    CONTROL_WAIT, // until the run that order `run` (its record id) asked for has ended: reply.run, its parts
-                  // too
-    CONTROL_CLOCK_TRUST, // a person vouches for this node's clock; undo: no longer
-    CONTROL_EMIT, // an event `job`, signed by this node, until at_ms, with the data of records[0]: reply.put
-    CONTROL_SIGNED, // what counts of the signer with the id `run`: reply.record, its id and then its envelope
-    CONTROL_INVITES, // those that still let somebody in: reply.record each
-    CONTROL_REJOIN,  // some node of the fleet is at one of the addresses `names`
-    CONTROL_QUEUE, // of each node, or of `names`: reply.queue, then reply.turn for each of its first `limit`
-                   // runs (of `job`): those that run, then the others as they will have their turn
-    // reply.record each: the table without orders; with `job` its history, `limit` due times of it; with
-    // `run` too, `limit` segments of that output from from_number on
+    CONTROL_WAIT, // waits for the run of request `run` (a record id) to end; reply.run for it and its tasks
+    CONTROL_CLOCK_TRUST, // marks this node's clock as trusted; `undo` reverts that
+    CONTROL_EMIT, // emits event `job`, signed by this node, with expiry at_ms and data records[0]; reply.put
+    // reply.record (id, then envelope) for each record in effect from the signer with id `run`
+    CONTROL_SIGNED,
+    CONTROL_INVITES, // reply.record for each invite that is still usable
+    CONTROL_REJOIN,  // contacts the fleet at the addresses in `names`
+    // For each node, or those in `names`: reply.queue, then reply.turn for its first `limit` runs (of `job`,
+    // if set), running ones first and the rest in queue order
+    CONTROL_QUEUE,
+    // Exports data as reply.record: the table without run requests; with `job`, `limit` due times of its
+    // history; with `run` as well, `limit` output segments starting at from_number.
     CONTROL_BACKUP,
-    CONTROL_LOOK, // what would keep `job` from starting on the other nodes that it names: reply.story each
-    // reply.story each: what the nodes wrote from since_ms to until_ms, the oldest first, `limit` lines at
-    // most; the end's next_ms is the since_ms of the next page
+    CONTROL_LOOK, // preflight check of `job` on its other nodes; reply.story per problem
+    // Lists up to `limit` event-log entries from since_ms to until_ms as reply.story, oldest first. The final
+    // reply's next_ms is the since_ms of the next page.
     CONTROL_STORY,
-    // Never ends: reply.watch at once, then reply.run, reply.member and reply.job as things happen anywhere
+    // Streams without end: reply.watch at once, then reply.run, reply.member and reply.job for changes
+    // anywhere in the fleet.
     CONTROL_WATCH,
-    CONTROL_METRICS, // reply.meter for each node; then, unless `without_jobs`, reply.standing for each job
+    CONTROL_METRICS, // reply.meter per node, then reply.standing per job unless `without_jobs`
 };
 
-// Does it only read, or change nothing but by records that somebody has signed? All else is done in the name
-// of the node, and is for its owner.
-bool control_is_for_guests(enum control_request_kind kind);
+// Returns true if members of the agent's --group may make this request: it only reads, or only submits signed
+// records. All other requests act as the node and are reserved for the agent's own user.
+bool control_is_unprivileged(enum control_request_kind kind);
 
 struct control_request {
     enum control_request_kind kind;
@@ -74,7 +79,7 @@ struct control_request {
     size_t record_count;
     int64_t since_ms, until_ms;
     int64_t at_ms;
-    uint32_t limit; // 0: the default
+    uint32_t limit; // 0 selects the default
     bool failed, duplicates, follow, undo, now, erase, local;
     const char *const *names;
     size_t name_count;
@@ -86,7 +91,7 @@ struct control_request {
 
 enum control_state { CONTROL_ALIVE, CONTROL_SUSPECT, CONTROL_DEAD, CONTROL_LEFT, CONTROL_UNHEARD };
 
-enum control_matter { // what a finding is about
+enum control_topic { // the subject of a health finding
     CONTROL_OF_FLEET,
     CONTROL_OF_NODE,
     CONTROL_OF_CLONE,
@@ -97,7 +102,7 @@ enum control_matter { // what a finding is about
 };
 
 struct control_problem {
-    enum control_matter matter;
+    enum control_topic matter;
     const char *subject;
     const char *text; // a packed reason: REASON_FINDING_*
 };
@@ -115,25 +120,25 @@ struct control_status {
     uint32_t members_alive, members_suspect, members_dead;
     uint32_t jobs, jobs_paused, jobs_owned, running, queued;
     bool takes_work, drained, clock_trusted;
-    bool isolated;            // no other node answers this one
-    bool is_copy;             // of a node that lives elsewhere
-    const char *clock_reason; // packed: why the clock is not trusted
-    uint32_t clock_error_ms;  // 0: nobody can tell
-    uint32_t clock_peers;     // clocks it was compared with
-    int64_t clock_offset_ms;  // from the middle of those
+    bool isolated;            // no other node responds to this one
+    bool is_clone;            // this node is a clone of one that runs elsewhere
+    const char *clock_reason; // packed reason why the clock is not trusted
+    uint32_t clock_error_ms;  // estimated clock error, or 0 if unknown
+    uint32_t clock_peers;     // number of peer clocks compared with ours
+    int64_t clock_offset_ms;  // offset from the median of the peer clocks
     enum member_confined confined;
     enum member_storage storage;
     uint64_t generation;
     uint64_t up_ms;
     const char *const *listen; // addresses
     size_t listen_count;
-    const char *const *problems; // packed reasons: what needs attention
+    const char *const *problems; // packed reasons for everything that needs attention
     size_t problem_count;
-    const struct control_problem *findings; // the same, with what each is about
+    const struct control_problem *findings; // the same problems, each with its subject
     size_t finding_count;
     struct hash table_digest;
     uint64_t repair_bytes; // table bytes sent by repair since start
-    uint64_t rejected;     // records and packets refused since start
+    uint64_t rejected;     // records and packets rejected since start
     uint32_t records;
 };
 
@@ -144,24 +149,24 @@ struct control_member {
     const char *address;
     struct labels labels;
     bool self, takes_work, clock_trusted, clock_known;
-    bool isolated;     // only of oneself
-    bool only_streams; // it answers pings by TCP, and those by UDP no more
-    bool lacks_zones;  // all time zones, or one that a job goes by
+    bool isolated;    // set only for the local node
+    bool is_tcp_only; // the node answers pings over TCP but no longer over UDP
+    bool lacks_zones; // the node lacks all zone data, or a zone that a job uses
     int64_t clock_offset_ms;
     enum member_confined confined;
     const char *version;
     uint64_t generation;
-    uint64_t silent_ms;        // since it was last heard
-    struct resources capacity; // none: it has not told any
-    const char *copy_address;  // where a clone of it stands aside; "": none is known
+    uint64_t silent_ms;        // time since the node was last heard from
+    struct resources capacity; // empty if the node has not announced any
+    const char *clone_address; // address of a passive clone of the node, or ""
 };
 
 struct control_job {
     const char *job;
     uint64_t life, version;
     bool paused, running;
-    struct bytes definition; // envelope, whole: verify it before believing it
-    const char *owner;       // a node name, "" unknown
+    struct bytes definition; // the signed envelope; clients must verify it
+    const char *owner;       // node name, or "" if unknown
     const char *const *keepers;
     size_t keeper_count;
     int64_t next_ms;
@@ -171,22 +176,22 @@ struct control_job {
     size_t conflict_count;
     const struct bytes *pauses; // envelopes
     size_t pause_count;
-    const char *problem;          // why it cannot run; "" nothing
-    const char *when, *where;     // in words; not where `names` were asked for
-    uint32_t conflict_total;      // also where none is shown
-    const int64_t *next_times_ms; // of CONTROL_JOB
+    const char *problem;          // why the job cannot run, or ""
+    const char *when, *where;     // schedule and placement as text; empty for a query by `names`
+    uint32_t conflict_total;      // number of conflicts, even if `conflicts` is omitted
+    const int64_t *next_times_ms; // set only for CONTROL_JOB
     size_t next_time_count;
-    bool needs_person; // it went wrong last or has a problem, other than a blackout
+    bool needs_attention; // the last run failed, or the job has a problem other than a blackout
 };
 
-struct control_run { // one row per due time (or a stretch of them), or per run
+struct control_run { // one row per run, due time or range of due times
     const char *job;
     struct run_id run;
     bool has_run;
     int64_t due_ms;
-    uint64_t jitter_ms;  // it is to start so much later than due; 0: on time, or nobody knows any more
-    int64_t last_due_ms; // of a stretch
-    uint64_t count;      // due times in it
+    uint64_t jitter_ms;  // planned delay after the due time, or 0 if none or unknown
+    int64_t last_due_ms; // last due time of a range
+    uint64_t count;      // number of due times in the range
     uint64_t step_ms;
     uint32_t attempt;
     const char *owner;
@@ -196,36 +201,36 @@ struct control_run { // one row per due time (or a stretch of them), or per run
     int64_t claimed_ms, started_ms, ended_ms;
     int32_t exit_code, signal;
     uint32_t copies;
-    uint32_t duplicate_count; // so many times more than once it ran
+    uint32_t duplicate_count; // number of extra times that the due time ran
     bool is_duplicate;
     struct run_id duplicate_of;
     uint64_t output_bytes;
-    uint16_t trigger;         // its index in the definition; 0xffff: an order
-    const char *trigger_text; // in words; "": an order, or of a schedule that is over
+    uint16_t trigger;         // index in the definition, or 0xffff for a manual run
+    const char *trigger_text; // the trigger as text, or "" for a manual run or retired schedule
     struct hash cause;
     struct ledger_usage usage;
-    // Where a due time has parts (proto/parts.h):
-    uint32_t part_count;   // of the whole, for which no command ran: how many are known. 0: it is no whole
-    bool is_part;          // of the whole that was told before it
-    uint32_t part_number;  // from 1; 0: it has none
-    const char *part_text; // "shard 3/8", also where its whole is not known; "": it is no part
+    // For fan-out runs (proto/parts.h):
+    uint32_t part_count;   // number of known tasks of a fan-out run, or 0 for other runs
+    bool is_part;          // this is a task of the preceding fan-out run
+    uint32_t part_number;  // task number from 1, or 0 if not numbered
+    const char *part_text; // label of a task, such as "shard 3/8", or "" if not a task
 };
 
 struct control_log {
     struct run_id run;
     uint64_t offset;
-    uint8_t stream; // 1 stdout, 2 stderr, 0 a note of ours
+    uint8_t stream; // 1 stdout, 2 stderr, 0 a note from the agent
     int64_t at_ms;
     struct bytes data;
 };
 
 enum control_story_kind {
     CONTROL_STORY_OTHER,
-    CONTROL_STORY_TAKEOVER, // `node` took `job`, which has had an owner before
-    CONTROL_STORY_STARTED,  // the agent of `node`
-    CONTROL_STORY_LOST,     // `node` takes `about` for dead: it is, or the network is cut between them
-    CONTROL_STORY_LEFT,     // `node` heard that `about` has left
-    CONTROL_STORY_BACK,     // `node` hears `about` again
+    CONTROL_STORY_TAKEOVER, // `node` took over `job` from an earlier owner
+    CONTROL_STORY_STARTED,  // the agent on `node` started
+    CONTROL_STORY_LOST,     // `node` declared `about` dead, after a failure or a partition
+    CONTROL_STORY_LEFT,     // `node` learned that `about` has left
+    CONTROL_STORY_BACK,     // `node` can reach `about` again
 };
 
 struct control_story {
@@ -235,13 +240,13 @@ struct control_story {
     const char *what; // a packed reason
     const char *job;
     enum control_story_kind kind;
-    const char *about; // another node
+    const char *about; // the other node involved
     bool is_internal;  // routine; `why` shows it only with --all
 };
 
 struct control_why {
     const char *job;
-    bool is_due; // false: not a due time; before_ms and after_ms are the nearest
+    bool is_due; // false if due_ms is not a due time; before_ms and after_ms are then the nearest ones
     int64_t due_ms, before_ms, after_ms;
     enum ledger_status status;
     const char *reason;
@@ -249,14 +254,14 @@ struct control_why {
     const char *node;
     struct run_id run;
     bool has_run;
-    uint16_t trigger; // as in a run
+    uint16_t trigger; // as in struct control_run
     const char *trigger_text;
 };
 
 enum control_put_outcome {
     CONTROL_PUT_ADDED = 1,
     CONTROL_PUT_KNOWN,
-    CONTROL_PUT_REFUSED, // text says why and what to do
+    CONTROL_PUT_REFUSED, // `text` gives the cause and the next step
 };
 
 struct control_put {
@@ -270,49 +275,49 @@ struct control_owner {
     const char *owner;
     const char *const *keepers;
     size_t keeper_count;
-    bool is_each; // every node that it names runs it for itself: nobody inherits
+    bool is_per_node; // each matching node runs the job itself, so there is no takeover
 };
 
 struct control_tally {
-    uint32_t job_count;    // all that there are
-    uint32_t match_count;  // whatever `limit` and `after` say
-    uint32_t orphan_count; // of CONTROL_OWNER: jobs that no other node may run
+    uint32_t job_count;    // total number of jobs
+    uint32_t match_count;  // jobs that match the filters, ignoring `limit` and `after`
+    uint32_t orphan_count; // for CONTROL_OWNER, jobs that no other node may run
 };
 
 struct control_watch {
     int64_t wall_ms;
-    uint64_t left_out_count; // of events, since the last of these
+    uint64_t dropped_count; // events dropped since the previous reply.watch
 };
 
-struct control_queue { // of one node
+struct control_queue { // the run queue of one node
     const char *node;
-    const char *discipline; // as people name it: "round-robin:1s"
-    bool is_own;            // the node was started with it; else it is the fleet's
+    const char *discipline; // queue discipline as text, such as "round-robin:1s"
+    bool is_own;            // the discipline was set on this node, not fleet-wide
     struct resources capacity, used;
     uint32_t running, frozen, waiting;
     uint32_t jobs_owned;
 };
 
-enum control_turn_state { CONTROL_WAITING, CONTROL_RUNNING, CONTROL_FROZEN };
+enum control_queue_state { CONTROL_WAITING, CONTROL_RUNNING, CONTROL_FROZEN };
 enum control_length { CONTROL_LENGTH_UNKNOWN, CONTROL_LENGTH_STATED, CONTROL_LENGTH_LEARNT };
 
-struct control_turn { // a run in the queue of a node
+struct control_queue_entry { // one entry in a node's run queue
     const char *node;
     const char *job;
     struct run_id run;
-    enum control_turn_state state;
+    enum control_queue_state state;
     uint32_t priority;
     int64_t due_ms;
-    uint64_t waited_ms, ran_ms, frozen_ms; // so far
-    uint64_t length_ms, spread_ms;         // how long it takes, give or take
+    uint64_t waited_ms, ran_ms, frozen_ms; // times accumulated so far
+    uint64_t length_ms, spread_ms;         // expected duration and its uncertainty
     enum control_length length_from;
-    int64_t start_ms, end_ms; // predicted; of one that has begun: when it did. 0: too far ahead to tell
-    bool is_guess;            // the prediction rests on a length that nobody knows
-    const char *behind;       // the job whose run makes room for it; "": none, or too far ahead
+    int64_t start_ms, end_ms; // predicted times (actual start once running), or 0 if too far ahead
+    bool is_guess;            // the prediction depends on an unknown duration
+    const char *behind;       // job whose run must end first, or "" if none or too far ahead
     uint32_t behind_priority;
-    char group[NAME_ROOM]; // it waits for a permit of this one, and `behind` holds one; "": it does not
+    char group[NAME_ROOM]; // concurrency group whose permit the run waits for (`behind` holds one), or ""
     uint32_t group_limit, group_held;
-    char group_awaited[NAME_ROOM]; // nothing is granted until this node has answered; "": none
+    char group_awaited[NAME_ROOM]; // node that must reply before any permit is granted, or ""
 };
 
 struct control_count { // see proto/meter.h
@@ -322,44 +327,44 @@ struct control_count { // see proto/meter.h
 };
 
 struct control_traffic {
-    const char *name; // of a class
+    const char *name; // name of the traffic class
     uint64_t sent_bytes, received_bytes;
 };
 
-struct control_meter { // of one node; what is counted, since its network process began
+struct control_meter { // metrics of one node; counters start with its network process
     const char *node;
-    enum control_state state; // as the node that was asked sees it
+    enum control_state state; // as seen by the queried node
     const char *version;
     bool answered; // false: the node is offline, slow or does not support the query
     bool takes_work, clock_trusted;
     uint64_t up_ms;
-    int64_t clock_offset_ms; // from the middle of the others
+    int64_t clock_offset_ms; // offset from the median of the other clocks
     uint32_t members_alive, members_suspect, members_dead;
     uint32_t jobs_owned, running, waiting;
     enum member_storage storage;
-    uint64_t storage_bytes, storage_max_bytes, disk_free_bytes; // all 0: its disk has not said
+    uint64_t storage_bytes, storage_max_bytes, disk_free_bytes; // all 0 if not yet measured
     uint64_t takeovers, rejected;
-    const struct control_count *outcomes; // those that there were
+    const struct control_count *outcomes; // counts of the outcomes that have occurred
     size_t outcome_count;
-    const uint64_t *late_counts; // by meter_bounds_ms
+    const uint64_t *late_counts; // histogram of start delays, with buckets meter_bounds_ms
     size_t late_bucket_count;
     uint64_t late_sum_ms;
     const struct control_traffic *traffic;
     size_t traffic_count;
 };
 
-struct control_standing { // how a job fares; times as in node/core/cause/health.h
+struct control_job_health { // health of one job; times as in node/core/cause/health.h
     const char *job;
     bool paused;
-    bool known;              // some node that keeps its records has told the following
-    uint32_t failing;        // 0 or 1; of a job that each node sees to, on how many
-    int64_t last_success_ms; // of such a job, on the node where that is longest ago
+    bool known;              // a replica of the job has reported the fields below
+    uint32_t failing;        // 0 or 1; for a per-node job, the number of failing nodes
+    int64_t last_success_ms; // for a per-node job, the oldest among its nodes
     int64_t last_failure_ms;
     enum ledger_status last_failure;
 };
 
 enum control_reply_kind {
-    CONTROL_REPLY_END = 1, // only `last`, exit_status, text
+    CONTROL_REPLY_END = 1, // has only `last`, `exit_status` and `text`
     CONTROL_REPLY_STATUS,
     CONTROL_REPLY_MEMBER,
     CONTROL_REPLY_RECORD,
@@ -387,8 +392,8 @@ struct control_reply {
     bool complete;
     const char *const *unreachable; // node names
     size_t unreachable_count;
-    int64_t next_ms; // of a window: where its next page is
-    union {          // by kind
+    int64_t next_ms; // start of the next page of a time window
+    union {          // selected by `kind`
         struct control_status status;
         struct control_member member;
         struct bytes record;
@@ -400,11 +405,11 @@ struct control_reply {
         struct control_story story;
         struct control_owner owner;
         struct control_queue queue;
-        struct control_turn turn;
+        struct control_queue_entry turn;
         struct control_tally tally;
         struct control_watch watch;
         struct control_meter meter;
-        struct control_standing standing;
+        struct control_job_health standing;
     } is;
 };
 

@@ -6,7 +6,7 @@
 enum {
     SEALED_HEADER_SIZE = 1 + 4 + 8,
     FIRST_HEADER_SIZE = 1 + NODE_ID_SIZE + DATAGRAM_SESSION_SIZE + 8,
-    FIRST_PREFIX_SIZE = 8 + 4, // encrypted, before the payload
+    FIRST_PREFIX_SIZE = 8 + 4, // encrypted fields that precede the payload
     QUESTION_HEADER_SIZE = 1 + NODE_ID_SIZE + DATAGRAM_NONCE_SIZE,
     QUESTION_PADDING_SIZE = 12,
     QUESTION_PLAIN_SIZE = 1 + DATAGRAM_QUESTION_SIZE + 4 + QUESTION_PADDING_SIZE,
@@ -16,15 +16,15 @@ enum {
     ANSWER_SIZE = ANSWER_HEADER_SIZE + ANSWER_PLAIN_SIZE + DATAGRAM_TAG_SIZE,
 };
 
-_Static_assert((int)ANSWER_SIZE <= (int)QUESTION_SIZE, "an answer is no larger than its question");
-_Static_assert((int)DATAGRAM_OVERHEAD_SIZE == 29, "as the design promises");
+_Static_assert((int)ANSWER_SIZE <= (int)QUESTION_SIZE, "an answer must not be larger than its question");
+_Static_assert((int)DATAGRAM_OVERHEAD_SIZE == 29, "the overhead must match the documented layout");
 _Static_assert((int)DATAGRAM_FIRST_OVERHEAD_SIZE ==
                    (int)FIRST_HEADER_SIZE + (int)FIRST_PREFIX_SIZE + (int)DATAGRAM_TAG_SIZE,
-               "one layout");
+               "the overhead must match the first packet's layout");
 
 // --- ciphers ---
 
-// Appends `plain` encrypted, authenticating with it the header that begins in `out` at `start`.
+// Encrypts `plain` and appends it to `out`. The header, from offset `start` of `out`, is the associated data.
 static void seal_numbered(struct buffer *out, size_t start, const uint8_t key[DATAGRAM_KEY_SIZE],
                           uint64_t sequence, struct bytes plain)
 {
@@ -45,7 +45,7 @@ static bool open_numbered(struct bytes header, struct bytes sealed, const uint8_
                                                      header.size, nonce, key) == 0;
 }
 
-// The same for hellos; the nonce is the last part of the header.
+// Like seal_numbered(), for handshake packets. The nonce is the last field of the header.
 static void seal_hello(const struct datagram_local *local, struct datagram_peer *peer, struct bytes plain,
                        struct buffer *out, size_t start)
 {
@@ -61,7 +61,7 @@ static void seal_hello(const struct datagram_local *local, struct datagram_peer 
     buffer_add(out, sealed, (size_t)size);
 }
 
-// `peer`: whom the header names; NULL: nobody we know.
+// Decrypts a handshake packet. `peer` is the peer named in the header, or NULL if that is unknown.
 static int open_hello(const struct datagram_local *local, struct datagram_peer *peer, struct bytes packet,
                       size_t header_size, uint8_t *out)
 {
@@ -80,7 +80,7 @@ static int open_hello(const struct datagram_local *local, struct datagram_peer *
 
 // --- sending ---
 
-size_t datagram_room(const struct datagram_peer *peer)
+size_t datagram_payload_max(const struct datagram_peer *peer)
 {
     switch (peer->state) {
     case DATAGRAM_GREETED:
@@ -122,7 +122,7 @@ int datagram_seal(struct datagram_local *local, struct datagram_peer *peer, stru
 {
     if (peer->state == DATAGRAM_STRANGER)
         return DATAGRAM_NO_SESSION;
-    if (payload.size > datagram_room(peer))
+    if (payload.size > datagram_payload_max(peer))
         return DATAGRAM_TOO_LARGE;
     if (local->sequence == UINT64_MAX)
         return DATAGRAM_EXHAUSTED;
@@ -154,7 +154,7 @@ void datagram_ask(struct datagram_local *local, struct datagram_peer *peer,
     seal_hello(local, peer, buffer_view(&plain), out, start);
 }
 
-// The answer to a question named `question` by a peer that wants its answer at `index`.
+// Appends the answer to a decrypted question.
 static int answer(struct datagram_local *local, struct datagram_peer *peer, struct reader *question,
                   const struct datagram_nonce *nonce, struct buffer *out)
 {
@@ -194,7 +194,7 @@ static int receive_sealed(struct datagram_local *local, struct bytes packet, str
     if (!open_numbered(bytes_of(packet.data, SEALED_HEADER_SIZE), reader.rest, peer->receive_key, sequence,
                        plain))
         return DATAGRAM_FORGED;
-    if (!replay_window_take(&peer->window, sequence))
+    if (!replay_window_accept(&peer->window, sequence))
         return DATAGRAM_REPLAYED;
     peer->state = DATAGRAM_ESTABLISHED;
     buffer_add(out, plain, reader.rest.size - DATAGRAM_TAG_SIZE);
@@ -209,17 +209,17 @@ struct first {
     uint32_t index;
 };
 
-// Judges a first packet that has opened: replayed, of an old session, or to be taken.
-static int judge_first(struct datagram_local *local, struct datagram_peer *peer, const struct first *first)
+// Accepts a decrypted first packet, establishing its session if new. Rejects replays and earlier sessions.
+static int accept_first(struct datagram_local *local, struct datagram_peer *peer, const struct first *first)
 {
     bool is_present = datagram_local_is_in(peer, &first->session);
     bool is_newer = first->answer_number > peer->settled && first->answer_number <= local->sequence;
-    if (is_present && !replay_window_take(&peer->window, first->sequence))
+    if (is_present && !replay_window_accept(&peer->window, first->sequence))
         return DATAGRAM_REPLAYED;
     if (!is_present && !is_newer)
         return DATAGRAM_OLD_SESSION;
     if (!is_present)
-        datagram_local_settle(local, peer, &first->session, first->sequence);
+        datagram_local_adopt(local, peer, &first->session, first->sequence);
     if (is_newer) {
         peer->settled = first->answer_number;
         peer->remote_index = first->index;
@@ -262,7 +262,7 @@ static int receive_first(struct datagram_local *local, struct bytes packet, stru
     reader = reader_of(bytes_of(plain, packet.size - FIRST_HEADER_SIZE - DATAGRAM_TAG_SIZE));
     first.answer_number = reader_u64(&reader);
     first.index = reader_u32(&reader);
-    int outcome = judge_first(local, peer, &first);
+    int outcome = accept_first(local, peer, &first);
     if (outcome)
         return outcome;
     buffer_add(out, reader.rest.data, reader.rest.size);
@@ -301,12 +301,12 @@ static int receive_answer(struct datagram_local *local, struct bytes packet,
     reader = reader_of(bytes_of(plain + 1, sizeof plain - 1));
     struct bytes name = reader_bytes(&reader, DATAGRAM_QUESTION_SIZE);
     if (!peer->asked || memcmp(name.data, peer->question.b, name.size) != 0)
-        return DATAGRAM_UNASKED;
+        return DATAGRAM_UNSOLICITED;
     reader_copy(&reader, session.b, sizeof session.b);
     uint32_t remote_index = reader_u32(&reader);
     uint64_t number = reader_u64(&reader);
     if (!datagram_local_is_in(peer, &session))
-        datagram_local_settle(local, peer, &session, number);
+        datagram_local_adopt(local, peer, &session, number);
     peer->state = DATAGRAM_GREETED;
     peer->asked = false;
     peer->remote_index = remote_index;

@@ -1,49 +1,51 @@
-// datagram.h - packets between two nodes: sealed, each opened at most once, no clock and no disk needed.
+// datagram.h - authenticated encryption and replay protection for UDP packets, without clocks or persistent
+// state.
 //
-// Every pair of nodes shares a secret, X25519 of their datagram keys. Each process draws a session id when it
-// starts (and after a suspend); the key of one direction is
+// Each pair of nodes shares an X25519 secret from their datagram keys. A process picks a random session id at
+// startup and after a suspend. The key for one direction is
 //   BLAKE2b-256(key = pair secret; "katydid/1 datagram\0" | fleet id | sender's id | receiver's id |
 //               sender's session | receiver's session)
-// so a packet opens only in the process it was sealed for, in its direction, in its fleet, and a node that
-// names another's key as its own cannot pass that one's packets off as its own. What a process
-// seals is numbered from one counter; the number is the nonce, and the receiver's window takes each once.
+// so a packet is bound to its fleet, its direction and both processes. A node that claims another's key
+// cannot pass off that node's packets as its own. Each process numbers its packets from one counter. The
+// number is the nonce, and the receiver's replay window accepts it once.
 //
-// A node learns the peer's session by a question and an answer (two packets, XChaCha20-Poly1305, random
-// nonce, key = BLAKE2b-256(key = pair secret; "katydid/1 hello\0" | fleet id | sender's id | receiver's
-// id)). Who answers keeps no state and sends no more than it got. The first packets after that carry the
-// sender's session in clear, until one packet came back; opening the first of them makes the session at the
-// other end.
+// A node learns the peer's session in a two-packet handshake, a question and an answer (XChaCha20-Poly1305,
+// random nonce, key = BLAKE2b-256(key = pair secret; "katydid/1 hello\0" | fleet id | sender's id |
+// receiver's id)). The responder keeps no state and sends no more than it received. Until it gets a packet
+// back, the initiator then sends "first" packets, which carry its session in clear and create the session at
+// the responder.
 //
-// Layouts, little endian; what stands before the brackets is authenticated, what is in them encrypted:
+// Layouts, little endian. Fields before the braces are authenticated, and those inside are encrypted:
 //   sealed    1 | index 4 | sequence 8 | {payload} tag 16                                       29 + payload
 //   question  2 | sender id 16 | nonce 24 | {suite 1, question 16, index 4, padding 12} tag 16  90
 //   first     3 | sender id 16 | session 16 | sequence 8 | {answer number 8, index 4, payload} tag 16
 //                                                                                               69 + payload
 //   answer    4 | index 4 | nonce 24 | {suite 1, question 16, session 16, index 4, number 8} tag 16   90
-// An index before the brackets is the receiver's, so that it finds the peer without trying keys; one inside
-// is the sender's, to be used on packets to it. Suite 1 is this; others are for a handshake that forgets.
+// A cleartext index is the receiver's and lets it find the peer without trying keys. An encrypted index is
+// the sender's, for use in replies. This is suite 1; other values are reserved for a forward-secret
+// handshake.
 //
-// Why old packets stay dead:
-// - Receiver restarted: its session is new, nothing sealed before opens.
-// - Sender restarted: sessions have no order of their own. So an answer carries a number from the answerer's
-//   counter, a first packet repeats it, and a first packet of another session than the present one counts
-//   only if its answer was given after the present session was settled. An answer counts only while its
-//   question is open, and whatever settles a session closes the question.
-// - Same two sessions, but the receiver forgot and relearnt the peer: a window begins at the packet or answer
-//   that made the session, and answers given before do not count.
+// Why replays fail:
+// - If the receiver restarted, its session is new and older packets do not decrypt.
+// - If the sender restarted, the two sessions must be ordered. An answer carries a number from the
+//   responder's counter, which first packets echo. A first packet of a different session is accepted only if
+//   its answer was sent after the current session was established. An answer is accepted only while its
+//   question is pending, and establishing a session cancels the question.
+// - If the receiver removed and re-added the peer, the new window starts at the packet or answer that created
+//   the session, and earlier answers are invalid.
 //
-// States of a peer (what arrives):
+// Peer states, labelled with the packet received:
 //
-//   STRANGER --answer--> GREETED --anything sealed for this session--> ESTABLISHED
+//   STRANGER --answer--> GREETED --any packet of this session--------> ESTABLISHED
 //      |                    ^                                            ^    |
 //      |                    '------------------answer--------------------|----'
 //      '----------------------------first packet-------------------------'
 //
-// A STRANGER can be sent nothing but questions. GREETED and ESTABLISHED peers fall back to STRANGER only when
-// our own session is renewed. A peer that restarted is not noticed here: who hears nothing asks again.
+// Only questions can be sent to a STRANGER. A peer returns to that state only when our own session is
+// renewed. Peer restarts are not detected here: the caller repeats the handshake when it gets no replies.
 //
-// Stated limit: no forward secrecy; whoever steals a datagram key can read recorded packets. All of weight
-// inside is signed by its origin.
+// Limitation: there is no forward secrecy, so a stolen datagram key decrypts recorded packets. All important
+// contents are signed separately by their origin.
 #ifndef PROTO_DATAGRAM_H
 #define PROTO_DATAGRAM_H
 
@@ -57,7 +59,7 @@ enum {
 
     DATAGRAM_OVERHEAD_SIZE = 1 + 4 + 8 + DATAGRAM_TAG_SIZE,
     DATAGRAM_FIRST_OVERHEAD_SIZE = 1 + NODE_ID_SIZE + DATAGRAM_SESSION_SIZE + 8 + 8 + 4 + DATAGRAM_TAG_SIZE,
-    // What fits whatever the state of the peer.
+    // Largest payload that fits in every peer state.
     DATAGRAM_PAYLOAD_SIZE_MAX = LIMIT_DATAGRAM_SIZE_MAX - DATAGRAM_FIRST_OVERHEAD_SIZE,
 };
 
@@ -68,35 +70,36 @@ enum datagram_kind {
     DATAGRAM_ANSWER = 4,
 };
 
-// A packet with such an outcome has changed nothing.
+// Error outcomes. A packet that fails with one of these has changed no state.
 enum {
-    DATAGRAM_MALFORMED = 1, // of no known kind, or of a wrong size
-    DATAGRAM_UNKNOWN_PEER,  // an index or a sender we have no peer for
-    DATAGRAM_NO_SESSION,    // sealing for, or from, a peer whose session we do not know: ask it
-    DATAGRAM_FORGED,        // does not open: changed, sent back, of another session or another fleet
-    DATAGRAM_REPLAYED,      // opened before, or too late
-    DATAGRAM_OLD_SESSION,   // a first packet of a session that is over
-    DATAGRAM_UNASKED,       // an answer to no open question
-    DATAGRAM_OTHER_SUITE,   // a question or answer in a suite this build does not speak
-    DATAGRAM_TOO_LARGE,     // sealing more than fits (ours)
-    DATAGRAM_EXHAUSTED,     // 2^64 - 1 packets from one process (ours)
-    DATAGRAM_OUTCOME_COUNT, // for counters
+    DATAGRAM_MALFORMED = 1, // unknown packet kind or wrong size
+    DATAGRAM_UNKNOWN_PEER,  // unknown peer index or sender id
+    DATAGRAM_NO_SESSION,    // the peer's session is unknown; call datagram_ask first
+    DATAGRAM_FORGED,        // decryption failed: modified, reflected, or of another session or fleet
+    DATAGRAM_REPLAYED,      // a duplicate, or older than the replay window
+    DATAGRAM_OLD_SESSION,   // a first packet of an earlier session
+    DATAGRAM_UNSOLICITED,   // an answer that matches no pending question
+    DATAGRAM_OTHER_SUITE,   // the handshake uses an unsupported cipher suite
+    DATAGRAM_TOO_LARGE,     // local error: the payload does not fit in a datagram
+    DATAGRAM_EXHAUSTED,     // local error: the 64-bit packet counter is exhausted
+    DATAGRAM_OUTCOME_COUNT, // size of arrays indexed by outcome
 };
 
-// Drawn at random by the caller for one packet.
+// A random nonce, which the caller must generate for each packet.
 struct datagram_nonce {
     uint8_t b[DATAGRAM_NONCE_SIZE];
 };
 
-// How much payload datagram_seal takes now; 0 for a stranger.
-size_t datagram_room(const struct datagram_peer *peer);
+// Returns the largest payload that datagram_seal accepts for this peer, or 0 if there is no session.
+size_t datagram_payload_max(const struct datagram_peer *peer);
 
-// Appends a packet for `peer` to `out`. 0, DATAGRAM_NO_SESSION, _TOO_LARGE or _EXHAUSTED.
+// Encrypts `payload` for `peer` and appends the packet to `out`. Returns 0, DATAGRAM_NO_SESSION, _TOO_LARGE
+// or _EXHAUSTED.
 int datagram_seal(struct datagram_local *local, struct datagram_peer *peer, struct bytes payload,
                   struct buffer *out) WARN_UNUSED;
 
-// Appends a question to `out`. `question` becomes the open one unless one is open already: asking again
-// repeats that, so that an answer slower than our patience still counts.
+// Appends a handshake question to `out`. If one is already pending, it is repeated instead of `question`, so
+// that a late answer is still accepted.
 void datagram_ask(struct datagram_local *local, struct datagram_peer *peer,
                   const struct datagram_question *question, const struct datagram_nonce *nonce,
                   struct buffer *out);
@@ -106,9 +109,9 @@ struct datagram_received {
     struct datagram_peer *peer;
 };
 
-// Takes one packet. On 0 and by kind: SEALED, FIRST: the payload was appended to `out`. QUESTION: the answer
-// was, to be sent to where the question came from. ANSWER: nothing was; packets can be sealed now.
-// `nonce` is used for an answer.
+// Processes one packet. On success, SEALED and FIRST append the payload to `out`. QUESTION appends the answer
+// (using `nonce`), to be sent to the source address. ANSWER appends nothing and makes the peer ready for
+// datagram_seal.
 int datagram_receive(struct datagram_local *local, struct bytes packet, const struct datagram_nonce *nonce,
                      struct buffer *out, struct datagram_received *ret_received) WARN_UNUSED;
 

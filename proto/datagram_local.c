@@ -6,10 +6,10 @@
 
 #include "proto/sorted.h"
 
-_Static_assert((int)DATAGRAM_KEY_SIZE == (int)DH_SIZE, "the pair's secret keys a hash");
+_Static_assert((int)DATAGRAM_KEY_SIZE == (int)DH_SIZE, "the pairwise secret is used as a hash key");
 
-// Of all nodes a fleet may have few are talked to, so the costly part is done for those alone. With a key of
-// small order everybody would know the secret: then it is our own, and nothing that is sealed opens anywhere.
+// Computes the pairwise secret. This is done lazily because most nodes are never contacted. A low-order peer
+// key would give a public secret, so our own secret is used instead and nobody can decrypt the packets.
 static void agree(const struct datagram_local *local, struct datagram_peer *peer)
 {
     peer->has_secret = true;
@@ -85,11 +85,11 @@ struct datagram_peer *datagram_local_find(const struct datagram_local *local, co
 
 struct datagram_peer *datagram_local_find_index(const struct datagram_local *local, uint32_t index)
 {
-    uint32_t slot = index - local->index_base; // wraps as the indexes do
+    uint32_t slot = index - local->index_base; // unsigned wrap-around is intended
     return slot < local->index_count ? local->by_index[slot] : NULL;
 }
 
-// The lowest free slot, so that the array is no longer than the most peers there ever were at once.
+// Stores the peer in the lowest free slot, which keeps the array short, and returns its index.
 static uint32_t insert_by_index(struct datagram_local *local, struct datagram_peer *peer)
 {
     size_t slot = 0;
@@ -127,8 +127,8 @@ void datagram_local_remove(struct datagram_local *local, struct datagram_peer *p
     sodium_memzero(peer, sizeof *peer);
 }
 
-void datagram_local_settle(const struct datagram_local *local, struct datagram_peer *peer,
-                           const struct datagram_session *session, uint64_t floor)
+void datagram_local_adopt(const struct datagram_local *local, struct datagram_peer *peer,
+                          const struct datagram_session *session, uint64_t floor)
 {
     peer->session = *session;
     datagram_local_key(local, peer, session, DATAGRAM_SENDING, peer->send_key);

@@ -5,7 +5,7 @@
 #include "proto/codec.h"
 #include "proto/definition.pb-c.h"
 
-_Static_assert((int)DEFINITION_MALFORMED == (int)CODEC_MALFORMED, "one outcome");
+_Static_assert((int)DEFINITION_MALFORMED == (int)CODEC_MALFORMED, "error codes must match");
 
 const char *const definition_from_words[] = {"operators", "nodes", "any"};
 const char *const definition_outcomes[] = {"ok", "not-ok", "any"};
@@ -27,7 +27,7 @@ static bool definition_is_zone_character(char c)
            (c && strchr("+-_.", c));
 }
 
-// A zone names a file below the zone directory: parts between slashes, none empty or starting with a dot.
+// Returns true if `zone` is a safe path below the zone directory: no component is empty or starts with a dot.
 static bool definition_is_zone(const char *zone)
 {
     for (const char *c = zone; *c; c++) {
@@ -38,7 +38,7 @@ static bool definition_is_zone(const char *zone)
     return *zone && zone[strlen(zone) - 1] != '/';
 }
 
-// "namespace/name" with wildcards, or "*" for all.
+// Returns true if `pattern` is "*" or "namespace/name" with optional wildcards.
 static bool definition_is_pattern(const char *pattern)
 {
     const char *slash = strchr(pattern, '/');
@@ -151,7 +151,8 @@ static const struct codec_field VARIABLE_FIELDS[] = {
 };
 static const struct codec_record VARIABLE = {CODEC_ROWS(VARIABLE_FIELDS, struct definition_pair)};
 
-// KATYDID_ variables tell a command who it is; a definition that could set them could lie to it.
+// Checks that variable names are valid and distinct. KATYDID_ names are reserved, so that a command can trust
+// them.
 static void definition_check_environment(struct codec *codec, const struct definition *definition)
 {
     for (size_t i = 0; i < definition->environment_count; i++) {
@@ -164,7 +165,7 @@ static void definition_check_environment(struct codec *codec, const struct defin
 
 const char *definition_zone_rule(const char *zone)
 {
-    return name_fits(DEFINITION_ZONE_RULE "*", zone) ? zone + strlen(DEFINITION_ZONE_RULE) : NULL;
+    return name_glob(DEFINITION_ZONE_RULE "*", zone) ? zone + strlen(DEFINITION_ZONE_RULE) : NULL;
 }
 
 static bool definition_is_rule_zone(const char *zone)
@@ -211,7 +212,7 @@ static void definition_check(struct codec *codec, void *out)
 #define OPTION_ROW(number, kind, member, most) kind(number, member, most)
 
 static const struct codec_field FIELDS[] = {
-    DEFINITION_OPTIONS(OPTION_ROW) // those that are one value
+    DEFINITION_OPTIONS(OPTION_ROW) // the single-valued options
     CODEC_NAME(1, struct definition, namespace_name),
     CODEC_NAME(2, struct definition, name),
     CODEC_NUMBER(3, struct definition, life, 1, INT64_MAX),
@@ -273,7 +274,7 @@ static const struct codec_field FIELDS[] = {
 };
 static const struct codec_record DEFINITION = {
     CODEC_ROWS(FIELDS, struct definition), .descriptor = &katydid__definition__definition__descriptor,
-    .body_most = LIMIT_DEFINITION_SIZE_MAX, .read = definition_check};
+    .body_max = LIMIT_DEFINITION_SIZE_MAX, .read = definition_check};
 
 CODEC_FUNCTIONS(definition, struct definition, DEFINITION);
 

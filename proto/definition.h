@@ -1,8 +1,8 @@
-// definition.h - one whole job, as an operator signed it (kind 20).
+// definition.h - the job definition, a record signed by an operator (kind 20).
 //
-// Decoded into an arena like everything in proto/authority.h. Durations and instants are
-// milliseconds. A zero duration or count means "the default" (DEFINITION_..._DEFAULT below), so that a
-// record says only what its author said. An encoder leaves out empty text, so NULL and "" are the same.
+// Decoding follows the conventions of proto/authority.h. Durations and instants are in milliseconds. A zero
+// duration or count selects the default (DEFINITION_..._DEFAULT below), so a record holds only what its
+// author specified. The encoder omits empty text, so NULL and "" are equivalent.
 #ifndef PROTO_DEFINITION_H
 #define PROTO_DEFINITION_H
 
@@ -25,7 +25,7 @@ enum definition_trigger_kind {
 };
 enum definition_from { DEFINITION_FROM_OPERATORS, DEFINITION_FROM_NODES, DEFINITION_FROM_ANY };
 enum definition_outcome { DEFINITION_OUTCOME_OK, DEFINITION_OUTCOME_NOT_OK, DEFINITION_OUTCOME_ANY };
-// Bits of `changes`.
+// Bits of definition_trigger.changes.
 enum definition_file_change {
     DEFINITION_FILE_CREATE = 1,
     DEFINITION_FILE_CHANGE = 2,
@@ -43,7 +43,7 @@ enum definition_subject { DEFINITION_OF_JOBS = 1, DEFINITION_OF_MACHINES = 2, DE
 enum definition_catch_up { DEFINITION_CATCH_UP_LAST, DEFINITION_CATCH_UP_NONE, DEFINITION_CATCH_UP_ALL };
 enum definition_guarantee { DEFINITION_AT_LEAST_ONCE, DEFINITION_AT_MOST_ONCE };
 
-// What these are called, everywhere: words[i] for value i, or bit i.
+// Sizes of the name tables below, which are indexed by enum value or bit number.
 enum {
     DEFINITION_FROM_COUNT = 3,
     DEFINITION_OUTCOME_COUNT = 3,
@@ -56,10 +56,10 @@ extern const char *const definition_outcomes[DEFINITION_OUTCOME_COUNT];
 extern const char *const definition_file_changes[DEFINITION_FILE_CHANGE_COUNT];
 extern const char *const definition_member_changes[DEFINITION_MEMBER_CHANGE_COUNT];
 extern const char *const definition_subjects[DEFINITION_SUBJECT_COUNT];
-// The word for one bit of a file change.
+// Returns the name of a single file change bit.
 const char *definition_file_change_text(enum definition_file_change change);
 
-#define DEFINITION_CHANNELS "notify" // the namespace of the jobs that `katydid notify` makes
+#define DEFINITION_CHANNELS "notify" // namespace of the alert channel jobs that `katydid notify` creates
 
 #define DEFINITION_TIME_LIMIT_MS_DEFAULT (24LL * 3600 * 1000)
 #define DEFINITION_TIME_LIMIT_MS_NONE    LIMIT_PERIOD_MS_MAX // ten years: `time_limit: none`
@@ -67,31 +67,32 @@ const char *definition_file_change_text(enum definition_file_change change);
 #define DEFINITION_KEEP_MS_DEFAULT       (30LL * 24 * 3600 * 1000)
 #define DEFINITION_KEEP_RUNS_DEFAULT     100
 #define DEFINITION_PRIORITY_DEFAULT      50
-#define DEFINITION_WAIT_LIMIT_MS_MAX     (23LL * 3600 * 1000) // a runner starts nothing that waited for a day
+// The runner denies a start that has waited for a day
+#define DEFINITION_WAIT_LIMIT_MS_MAX (23LL * 3600 * 1000)
 
 struct definition_trigger {
     enum definition_trigger_kind kind;
-    const char *expression; // cron; NULL: none
-    uint64_t period_ms;     // every
+    const char *expression; // cron: the expression; otherwise NULL
+    uint64_t period_ms;     // every: the interval
     int64_t anchor_ms;
-    bool from_end;              // every: the period counts from the end of the run before; no anchor
-    const int64_t *instants_ms; // at, strictly ascending
+    bool from_end;              // every: measure from the end of the previous run instead of the anchor
+    const int64_t *instants_ms; // at: the times, strictly ascending
     size_t instant_count;
     uint64_t expires_ms;
-    const char *name;          // event: "namespace/pattern"; file: a pattern of names, NULL: the path itself
-    enum definition_from from; // event: whose count; a node's only if `where` and `node` fit it
-    struct labels where;       // event, member: nodes with these labels
-    char node[NAME_ROOM];      // event, member: the node of this name; "": any
-    uint64_t quiet_ms;         // event, file: fires once nothing more came for so long
-    uint64_t throttle_ms;      // event, file: at most one run in so long
-    const char *path;          // file, absolute
-    uint32_t changes;          // file, member, news: bits, at least one
-    const char *const *jobs;   // after, news: patterns of "namespace/name", distinct
+    const char *name; // event: "namespace/pattern"; file: file name pattern, or NULL for `path` itself
+    enum definition_from from; // event: accepted emitters; a node must also match `where` and `node`
+    struct labels where;       // event, member: only nodes with these labels
+    char node[NAME_ROOM];      // event, member: only the node with this name, or "" for any
+    uint64_t quiet_ms;         // event, file: debounce; fire after this long without further events
+    uint64_t throttle_ms;      // event, file: minimum interval between runs
+    const char *path;          // file: absolute path to watch
+    uint32_t changes;          // file, member, news: non-empty bit set of what to react to
+    const char *const *jobs;   // after, news: distinct "namespace/name" patterns
     size_t job_count;
-    bool all;                        // after: once all of them have ended; false: each time one has
-    bool latest;                     // after all: whatever their due times; false: for the same one
-    enum definition_outcome outcome; // after
-    uint64_t delay_ms;               // boot: so long after it; news: what is away or blocked for so long
+    bool all;    // after: fire when all upstream jobs have ended, instead of on each
+    bool latest; // after, with `all`: use each job's latest result, not those of one due time
+    enum definition_outcome outcome; // after: the required upstream outcome
+    uint64_t delay_ms; // boot: delay after boot; news: how long a problem must last before alerting
 };
 
 struct definition_pair {
@@ -100,15 +101,15 @@ struct definition_pair {
 };
 
 struct definition_blackout {
-    const char *expression; // cron, in the job's zone: each due time begins one; NULL: from_ms does
+    const char *expression; // cron expression in the job's zone for the start times, or NULL to use from_ms
     int64_t from_ms;
     uint64_t length_ms;
 };
 
-struct definition_group { // a limit that jobs of one namespace share (node/core/group/groups.h)
-    char name[NAME_ROOM]; // "": the job is in none, and the rest says nothing
-    uint32_t limit;       // runs at a time, 1 to LIMIT_GROUP_COUNT_MAX
-    char per[NAME_ROOM];  // a label: so many for each of its values; "": in the whole fleet
+struct definition_group { // a concurrency limit shared by jobs of one namespace (node/core/group/groups.h)
+    char name[NAME_ROOM]; // "" if the job is in no group; the other fields are then unset
+    uint32_t limit;       // concurrent runs, 1 to LIMIT_GROUP_COUNT_MAX
+    char per[NAME_ROOM];  // label key to apply the limit per value, or "" for fleet-wide
 };
 
 #define DEFINITION_SPAN_MEMBER(member)               uint64_t member;
@@ -127,57 +128,59 @@ struct definition_group { // a limit that jobs of one namespace share (node/core
 struct definition {
     char namespace_name[NAME_ROOM];
     char name[NAME_ROOM];
-    uint64_t life; // odd
+    uint64_t life; // the job's incarnation; always odd
     uint64_t version;
     uint64_t stamp;
-    struct hash edited_from;    // record id of the version edited; zero for the first
-    const struct hash *settles; // record ids of conflicting versions that were seen, and lost on purpose
+    struct hash edited_from;    // record id of the previous version, or zero for the first
+    const struct hash *settles; // record ids of conflicting versions that this one deliberately overrides
     size_t settle_count;
-    uint64_t schedule_version; // 1 in a new life, and one more with each change of when it is due
-    uint64_t since;            // stamp: the schedule version yields only due times after it
-    uint64_t retry_since;      // stamp: an attempt that ended before it was final then, and stays so
+    uint64_t schedule_version; // starts at 1 in each incarnation and increases with each schedule change
+    uint64_t since;            // stamp after which this schedule version produces due times
+    uint64_t retry_since;      // stamp; attempts that ended before it are not retried
     uint64_t authority_number;
     const char *const *needs;
     size_t need_count;
 
     const struct definition_trigger *triggers;
     size_t trigger_count;
-    const char *zone; // "UTC", "Europe/Berlin", "local", "TZ=JST-9"; never empty, never a path that leads out
+    // "UTC", "Europe/Berlin", "local" or "TZ=JST-9"; never empty or outside the zone directory
+    const char *zone;
     enum definition_catch_up catch_up;
     uint64_t catch_up_within_ms;
-    uint64_t catch_up_spread_ms; // what is caught up starts within so long, by hash of job and node
-    int64_t not_before_ms;       // no due time is earlier; 0: no bound
-    int64_t not_after_ms;        // nor later; 0: no bound
-    uint64_t due_count;          // only the first so many due times of each trigger that has any; 0: no bound
+    uint64_t catch_up_spread_ms; // spread catch-up runs over this period, by a hash of job and node
+    int64_t not_before_ms;       // earliest due time, or 0 for no limit
+    int64_t not_after_ms;        // latest due time, or 0 for no limit
+    uint64_t due_count;          // maximum number of due times per calendar trigger, or 0 for no limit
     const struct definition_blackout *blackouts;
     size_t blackout_count;
 
-    const char *const *argv; // exactly one of argv and shell
+    const char *const *argv; // exactly one of `argv` and `shell` is set
     size_t argument_count;
-    const char *shell;                         // NULL: argv
-    const struct definition_pair *environment; // keys distinct, without '=', not KATYDID_...
+    const char *shell; // shell command, or NULL if `argv` is used
+    // Keys are distinct, have no '=' and do not start with KATYDID_
+    const struct definition_pair *environment;
     size_t environment_count;
-    const char *standard_input; // NULL: /dev/null
-    bool event_input;           // the data of the event that it runs for; then no standard_input
+    const char *standard_input; // text for stdin, or NULL for /dev/null
+    bool event_input;           // pass the triggering event's data on stdin; excludes standard_input
 
     struct conditions when;
     struct labels where;
-    const char *const *not_nodes; // names
+    const char *const *not_nodes; // names of excluded nodes
     size_t not_node_count;
     struct resources demand;
     struct definition_group group;
     enum definition_spread spread;
-    struct parts parts; // with any, `spread` is DEFINITION_SPREAD_ONE: the job has one owner
+    struct parts parts; // fan-out settings; if set, `spread` is DEFINITION_SPREAD_ONE
     enum definition_guarantee guarantee;
     uint32_t retry_times; // <= LIMIT_RETRY_COUNT_MAX
     uint64_t retry_delay_ms;
     uint32_t retry_growth_milli;
-    bool retry_is_linear;     // the wait after attempt k is k delays; then no retry_growth_milli
-    uint64_t retry_jitter_ms; // each wait is up to so much longer
+    bool retry_is_linear;     // wait k * retry_delay_ms after attempt k; excludes retry_growth_milli
+    uint64_t retry_jitter_ms; // maximum jitter added to each retry delay
     uint64_t keep_ms;
     uint32_t keep_runs;
 
-    // The options that are one value; 0, NULL, "": the default.
+    // The single-valued options. 0, NULL or "" selects the default.
     DEFINITION_OPTIONS(DEFINITION_MEMBER)
 };
 
@@ -192,28 +195,30 @@ void definition_encode(const struct definition *definition, struct buffer *out);
 // so a later version lists a feature in `needs` if ignoring it would run the job incorrectly. This version
 // writes no `needs` and provides none.
 const char *definition_find_unmet_need(const struct definition *definition);
-uint32_t definition_parallel_count(const struct definition *definition); // of its runs on one node, at most
+// Maximum concurrent runs of the job on one node
+uint32_t definition_parallel_count(const struct definition *definition);
 
-// Do `node` and `not_nodes` leave it the node of this name?
+// Returns true if the job's `node` and `not_nodes` settings allow the node with this name.
 bool definition_allows_name(const struct definition *definition, const char *node);
-// Does it choose among the nodes, by name or label?
+// Returns true if the job restricts or prefers nodes by name or label.
 bool definition_chooses_nodes(const struct definition *definition);
 
-// A zone that needs no file: a rule of POSIX behind this mark. Without one `UTC+2` would pass for a rule, and
-// lie two hours west.
+// Prefix that marks a zone as a POSIX TZ rule, which needs no file. Without a required prefix, `UTC+2` would
+// parse as a rule meaning two hours west of UTC.
 #define DEFINITION_ZONE_RULE "TZ="
-const char *definition_zone_rule(const char *zone); // points into it; NULL: it is a name
+const char *definition_zone_rule(const char *zone); // returns the rule within `zone`, or NULL for a zone name
 
-// "phone" of the job "notify/phone"; NULL: it is of another namespace.
+// Returns the channel name of an alert channel job ("phone" for "notify/phone"), or NULL for any other job.
 const char *definition_channel_name(const char *job);
 
-// Copies life, versions, stamps and base: all but the specification.
+// Copies the version metadata (incarnation, versions, stamps, edit history) from `of`, leaving the job's
+// settings unchanged.
 void definition_set_version(struct definition *definition, const struct definition *of);
-// The specification without life, versions, stamps and base: equal specifications mean "nothing to do" for
-// apply.
+// Returns a hash of the job's settings, without the version metadata. `apply` skips a job whose hash is
+// unchanged.
 struct hash definition_content(const struct definition *definition);
-// Triggers, zone, calendar modifiers and whether each node has due times of its own: when it changes, the
-// schedule version does. Jitter moves starts, not due times, and is none of them.
+// Returns a hash of everything that determines due times: triggers, zone, calendar modifiers and spread. The
+// schedule version increases when it changes. Jitter is excluded, because it moves starts and not due times.
 struct hash definition_schedule(const struct definition *definition);
 
 #endif

@@ -16,7 +16,7 @@ enum definition_gap { DEFINITION_GAP_RUN_AFTER, DEFINITION_GAP_SKIP };
 enum definition_overlap { DEFINITION_OVERLAP_ONCE, DEFINITION_OVERLAP_TWICE };
 enum definition_spread { DEFINITION_SPREAD_ONE, DEFINITION_SPREAD_ALL };
 enum definition_busy {
-    DEFINITION_BUSY_DEFAULT, // a due time is skipped, for it comes again; what happened waits
+    DEFINITION_BUSY_DEFAULT, // skip scheduled runs, since they recur; queue event-triggered runs
     DEFINITION_BUSY_QUEUE,
     DEFINITION_BUSY_REPLACE,
     DEFINITION_BUSY_ALLOW,
@@ -28,7 +28,7 @@ enum definition_ionice { DEFINITION_IONICE_NORMAL, DEFINITION_IONICE_LOW, DEFINI
 enum definition_background { DEFINITION_BACKGROUND_KILL, DEFINITION_BACKGROUND_KEEP };
 enum definition_privileges { DEFINITION_PRIVILEGES_FIXED, DEFINITION_PRIVILEGES_GAIN };
 enum definition_preemptible {
-    DEFINITION_PREEMPTIBLE_DEFAULT, // as the discipline of the queue has it
+    DEFINITION_PREEMPTIBLE_DEFAULT, // the queue discipline decides
     DEFINITION_PREEMPTIBLE_YES,
     DEFINITION_PREEMPTIBLE_NO,
 };

@@ -1,8 +1,7 @@
-// dh.h - key agreement between two nodes: X25519 (RFC 7748).
+// dh.h - X25519 Diffie-Hellman key agreement (RFC 7748).
 //
-// A node has one such key pair beside its signing key; streams (proto/noise.h) and datagrams
-// (proto/datagram.h) both start from it. Secrets are 32 bytes the caller drew at random; the usual
-// clamping happens inside.
+// Each node has one such key pair besides its signing key, used for both streams (proto/noise.h) and
+// datagrams (proto/datagram.h). A secret is 32 random bytes from the caller; clamping is done internally.
 #ifndef PROTO_DH_H
 #define PROTO_DH_H
 
@@ -16,8 +15,8 @@ struct dh_secret {
 
 struct public_key dh_public_of(const struct dh_secret *secret);
 
-// False when the result is all zero, that is when `theirs` is one of the few points of small order: such
-// a "secret" would be known to everybody. Then `ret_shared` is untouched.
+// Computes the shared secret. Returns false, leaving `ret_shared` unchanged, if `theirs` is a low-order
+// point, for which the result would be all zero.
 bool dh_agree(const struct dh_secret *ours, const struct public_key *theirs,
               uint8_t ret_shared[DH_SIZE]) WARN_UNUSED;
 

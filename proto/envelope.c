@@ -3,10 +3,11 @@
 #include <sodium.h>
 #include <string.h>
 
-static const char envelope_tag[] = "katydid-signed-1"; // its zero byte is signed too
+static const char envelope_tag[] = "katydid-signed-1"; // the terminating NUL is signed too
 static const char group_tag[] = "katydid-group-1";
 
-// What a body of this kind may take, so that a kind that everybody keeps cannot fill everybody's memory.
+// Returns the maximum body size for a kind. Kinds stored on every node have tighter limits, to bound memory
+// use.
 static size_t envelope_body_max(uint8_t kind)
 {
     switch (kind) {
@@ -19,7 +20,7 @@ static size_t envelope_body_max(uint8_t kind)
         return LIMIT_AUTHORITY_SIZE_MAX;
     case ENVELOPE_DEFINITION:
         return LIMIT_DEFINITION_SIZE_MAX;
-    case ENVELOPE_ALIVE: // urgent news must always ride in a rumour
+    case ENVELOPE_ALIVE: // membership records must always fit in a rumor
     case ENVELOPE_LEAVE:
     case ENVELOPE_SUSPICION:
         return LIMIT_RUMOUR_RECORD_SIZE_MAX - ENVELOPE_HEADER_SIZE;
@@ -41,7 +42,7 @@ int envelope_parse(struct bytes input, struct envelope *ret_envelope)
     bool is_grouped = envelope.version == ENVELOPE_VERSION_GROUP && envelope.kind >= ENVELOPE_DEFINITION &&
                       envelope.kind <= ENVELOPE_ORDER;
     if (envelope.version != ENVELOPE_VERSION && !is_grouped)
-        return ENVELOPE_VERSION_NEW; // what follows may be laid out differently
+        return ENVELOPE_VERSION_NEW; // the rest may have a different layout
     reader_copy(&reader, envelope.signer.b, sizeof envelope.signer.b);
     reader_copy(&reader, envelope.signature.b, sizeof envelope.signature.b);
     uint32_t body_size = reader_u32(&reader);
@@ -114,11 +115,11 @@ int envelope_verify_next(const struct envelope *envelope, const struct fleet_id 
         group.root = root_of(&id.hash, envelope->proof);
         group_signed_bytes(&group.root, &message);
     }
-    bool holds = !is_grouped || envelope->proof.data[0] < ENVELOPE_GROUP_COUNT;
+    bool is_valid = !is_grouped || envelope->proof.data[0] < ENVELOPE_GROUP_COUNT;
     if (!is_grouped || memcmp(&group, last, sizeof group) != 0)
-        holds =
-            holds && crypto_sign_verify_detached(group.signature.b, message.data, message.size, key->b) == 0;
-    if (!holds)
+        is_valid = is_valid &&
+                   crypto_sign_verify_detached(group.signature.b, message.data, message.size, key->b) == 0;
+    if (!is_valid)
         return ENVELOPE_FORGED;
     if (is_grouped)
         *last = group;
@@ -177,7 +178,8 @@ struct record_id envelope_sign(const struct envelope_signer *signer, enum envelo
     return id;
 }
 
-// The tree as an array: node n joins 2n and 2n + 1, the record ids are its last eight.
+// Signs eight drafts with one signature. The Merkle tree is an array in which node n has children 2n and 2n +
+// 1, and the last eight entries are the record ids.
 static void sign_group(const struct envelope_signer *signer, struct envelope_draft *drafts)
 {
     struct hash tree[2 * ENVELOPE_GROUP_COUNT];
@@ -228,11 +230,11 @@ const char *envelope_outcome_text(int outcome)
 {
     static const char *const TEXTS[] = {
         [0] = "ok",
-        [ENVELOPE_SHORT] = "cut off, or bytes left over",
+        [ENVELOPE_SHORT] = "truncated, or has trailing bytes",
         [ENVELOPE_TOO_LARGE] = "too large",
-        [ENVELOPE_VERSION_NEW] = "of a version this build does not read",
-        [ENVELOPE_WRONG_SIGNER] = "not from the signer it names",
-        [ENVELOPE_FORGED] = "the signature does not hold",
+        [ENVELOPE_VERSION_NEW] = "unsupported record version",
+        [ENVELOPE_WRONG_SIGNER] = "the signer id does not match the key",
+        [ENVELOPE_FORGED] = "invalid signature",
     };
     return TEXT_AT(TEXTS, outcome, "refused");
 }

@@ -1,19 +1,18 @@
-// envelope.h - a signed record as it is stored and passed on: who says what, and the proof.
+// envelope.h - the envelope: the storage and wire format of a signed record.
 //
-// Layout (fixed, little endian):
-//   kind u8 | version u8 | signer id 16 | signature 64 | body length u32 | body (protobuf) | proof (version
-//   2)
+// Layout (little endian):
+//   kind u8 | version u8 | signer id 16 | signature 64 | body length u32 | body (protobuf) | proof (v2 only)
 // Signed bytes: "katydid-signed-1\0" | kind | version | fleet id 32 | signer's public key 32 | body.
-// The record id is the BLAKE2b-256 of the signed bytes, never of the signature: Ed25519 signatures
-// can be varied by their maker, ids must not. Records are kept byte for byte and parsed only after
-// the signature holds. Genesis has a zero fleet id in its signed bytes, whatever fleet is asked for; its
-// record id is the fleet id.
+// The record id is the BLAKE2b-256 of the signed bytes. It excludes the signature, because a signer can
+// produce different Ed25519 signatures for one message. Records are stored byte for byte, and bodies are
+// parsed only after verification. Genesis is always signed with a zero fleet id, and its record id becomes
+// the fleet id.
 //
-// Records of the table may be signed in groups of eight (version 2), because a person gives a fleet thousands
-// at once. Then the signature is of "katydid-group-1\0" and the root of a Merkle tree over the eight record
-// ids, and the proof says which of them this is (u8) and what leads from it to the root (3 hashes): each
-// record still stands for itself, and who has just verified one of a group knows the signature of the others.
-// Source: RFC 8032 (Ed25519), strict verification as libsodium does it; the tree as in RFC 9162.
+// Job table records may be signed in groups of eight (version 2), to speed up bulk imports. The signature
+// then covers "katydid-group-1\0" and the root of a Merkle tree over the eight record ids. The proof holds
+// the record's position (u8) and its Merkle path (3 hashes). Each record can be verified alone, but the group
+// needs only one signature check.
+// Source: RFC 8032 (Ed25519) with libsodium's strict verification; Merkle tree as in RFC 9162.
 #ifndef PROTO_ENVELOPE_H
 #define PROTO_ENVELOPE_H
 
@@ -52,44 +51,44 @@ enum {
     ENVELOPE_HEADER_SIZE = ENVELOPE_SIGNATURE_OFFSET + SIGNATURE_SIZE + 4,
 };
 
-// A parsed envelope: views into the bytes it was read from.
+// A parsed envelope. Its slices point into the input.
 struct envelope {
-    uint8_t kind; // enum envelope_kind, or something this build does not know
+    uint8_t kind; // enum envelope_kind, or a value unknown to this build
     uint8_t version;
     struct node_id signer;
     struct signature signature;
     struct bytes body;
-    struct bytes proof; // empty: signed alone
-    struct bytes whole; // all of it
+    struct bytes proof; // Merkle proof, or empty if the record was signed alone
+    struct bytes whole; // the complete envelope
 };
 
-struct envelope_group { // whose signature held last; zeroed: none
+struct envelope_group { // cache of the last verified group signature; zeroed if none
     struct public_key key;
     struct signature signature;
     struct hash root;
 };
 
 enum {
-    ENVELOPE_SHORT = 1,    // cut off, or bytes left over
-    ENVELOPE_TOO_LARGE,    // over LIMIT_RECORD_SIZE_MAX, or the limit of its kind
-    ENVELOPE_VERSION_NEW,  // a version this build does not read
-    ENVELOPE_WRONG_SIGNER, // the key is not the one whose id stands in the header
-    ENVELOPE_FORGED,       // the signature does not hold
+    ENVELOPE_SHORT = 1,    // truncated, or followed by extra bytes
+    ENVELOPE_TOO_LARGE,    // exceeds LIMIT_RECORD_SIZE_MAX or the limit for its kind
+    ENVELOPE_VERSION_NEW,  // unsupported envelope version
+    ENVELOPE_WRONG_SIGNER, // the key does not match the signer id in the header
+    ENVELOPE_FORGED,       // the signature is invalid
 };
 
-// Reads the header; checks sizes, not the signature. 0 or ENVELOPE_SHORT, _TOO_LARGE, _VERSION_NEW.
+// Parses an envelope without checking its signature. Returns 0, ENVELOPE_SHORT, _TOO_LARGE or _VERSION_NEW.
 int envelope_parse(struct bytes input, struct envelope *ret_envelope) WARN_UNUSED;
 
-// Checks that `key` signed it for `fleet`. 0, ENVELOPE_WRONG_SIGNER or ENVELOPE_FORGED.
-// On 0, *ret_id is the record id; NULL: nobody asks.
+// Verifies that `key` signed the record for `fleet`. Returns 0, ENVELOPE_WRONG_SIGNER or ENVELOPE_FORGED. On
+// success sets *ret_id, unless ret_id is NULL.
 int envelope_verify(const struct envelope *envelope, const struct fleet_id *fleet,
                     const struct public_key *key, struct record_id *ret_id) WARN_UNUSED;
-// The same of one record after the other: a signature that held for the last of its group holds for it.
+// Like envelope_verify(), but skips the signature check if the record belongs to the group cached in `last`.
 int envelope_verify_next(const struct envelope *envelope, const struct fleet_id *fleet,
                          const struct public_key *key, struct envelope_group *last,
                          struct record_id *ret_id) WARN_UNUSED;
 
-// The record id without checking the signature: for records verified before and stored since.
+// Returns the record id without checking the signature.
 struct record_id envelope_id(const struct envelope *envelope, const struct fleet_id *fleet,
                              const struct public_key *key);
 
@@ -104,15 +103,15 @@ struct record_id envelope_sign(const struct envelope_signer *signer, enum envelo
                                struct bytes body, struct buffer *out);
 
 struct envelope_draft {
-    enum envelope_kind kind; // of the table
-    struct buffer *record;   // the body; becomes the envelope
-    struct record_id id;     // filled in
+    enum envelope_kind kind; // must be a job table kind
+    struct buffer *record;   // holds the body on input and the envelope on output
+    struct record_id id;     // output
 };
 
-// Signs them all, eight with one signature as long as there are so many.
+// Signs all drafts, in groups of eight while enough remain and then individually.
 void envelope_sign_all(const struct envelope_signer *signer, struct envelope_draft *drafts, size_t count);
 
-// A key pair from a 32-byte seed that the caller drew.
+// Derives a signing key pair from a random 32-byte seed.
 void envelope_keypair(const uint8_t seed[32], struct public_key *ret_key, struct secret_key *ret_secret);
 
 const char *envelope_outcome_text(int outcome);

@@ -5,11 +5,11 @@
 #include "proto/wire.h"
 
 enum {
-    RULE_MAX = FRAME_RULE_LOOKING,
+    RULE_MAX = FRAME_RULE_PENDING,
     SIGNAL_MAX = 127,
 };
 
-// ---- the parts of a frame, each for both directions ----
+// ---- frame fields: each function both encodes and decodes ----
 
 static void wall(struct wire *wire, int64_t *member_ms)
 {
@@ -17,12 +17,12 @@ static void wall(struct wire *wire, int64_t *member_ms)
     wire_check(wire, *member_ms >= 0 && *member_ms <= LIMIT_WALL_MS_MAX);
 }
 
-static void text(struct wire *wire, char *member, size_t room)
+static void text(struct wire *wire, char *member, size_t capacity)
 {
     uint8_t size = wire->out ? (uint8_t)strlen(member) : 0;
-    assert(!wire->out || strlen(member) < room);
+    assert(!wire->out || strlen(member) < capacity);
     WIRE_NUMBER(wire, size, 1);
-    wire_check(wire, size < room);
+    wire_check(wire, size < capacity);
     if (wire->failed)
         return;
     wire_bytes(wire, member, size);
@@ -67,7 +67,7 @@ static void start(struct wire *wire, struct frame *frame)
     WIRE_NUMBER(wire, start->attempt, 2);
     WIRE_NUMBER(wire, start->generation, 8);
     WIRE_NUMBER(wire, start->sent_boottime_ns, 8);
-    wire_check(wire, start->trigger < LIMIT_TRIGGER_COUNT_MAX || start->trigger == FRAME_TRIGGER_ORDER);
+    wire_check(wire, start->trigger < LIMIT_TRIGGER_COUNT_MAX || start->trigger == FRAME_TRIGGER_MANUAL);
     wire_check(wire, start->cause >= FRAME_SCHEDULED && start->cause < FRAME_CAUSE_COUNT);
     wire_check(wire, start->attempt > 0);
 }
@@ -143,7 +143,7 @@ static void action(struct wire *wire, struct frame *frame)
     wire_check(wire, frame->action >= FRAME_TERM && frame->action <= FRAME_CONTINUE);
 }
 
-// The union of `zone`, `build` and `file_change`.
+// Encodes or decodes the union of `zone`, `build` and `file_change`.
 static void name(struct wire *wire, struct frame *frame)
 {
     text(wire, frame->zone, sizeof frame->zone);
@@ -165,15 +165,16 @@ static void boottime(struct wire *wire, struct frame *frame)
 
 static void item(struct wire *wire, struct frame *frame)
 {
-    WIRE_NUMBER(wire, frame->place, 1);
+    WIRE_NUMBER(wire, frame->upstream_index, 1);
     WIRE_NUMBER(wire, frame->index, 2);
-    wire_check(wire, frame->place < LIMIT_UPSTREAM_COUNT_MAX && frame->index < LIMIT_LEDGER_ITEM_COUNT_MAX);
+    wire_check(wire, frame->upstream_index < LIMIT_UPSTREAM_COUNT_MAX &&
+                         frame->index < LIMIT_LEDGER_ITEM_COUNT_MAX);
 }
 
 static void taken(struct wire *wire, struct frame *frame)
 {
-    for (size_t i = 0; i < COUNT_OF(frame->taken); i++)
-        WIRE_NUMBER(wire, frame->taken[i], 8);
+    for (size_t i = 0; i < COUNT_OF(frame->consumed); i++)
+        WIRE_NUMBER(wire, frame->consumed[i], 8);
 }
 
 static void offset(struct wire *wire, struct frame *frame)
@@ -192,32 +193,32 @@ static void data(struct wire *wire, struct frame *frame)
 
 enum { PART_COUNT_MAX = 6 };
 
-// A frame is its kind and then these parts, in this order.
+// The layout of each frame: its kind byte, followed by these fields in order.
 static void (*const PARTS[FRAME_KIND_COUNT][PART_COUNT_MAX])(struct wire *wire, struct frame *frame) = {
     [FRAME_HELLO] = {name, host},
     [FRAME_ZONE] = {name, data},
-    [FRAME_FLOOR] = {record, ok, reason},
+    [FRAME_RECORD_ACK] = {record, ok, reason},
     [FRAME_NEED] = {record},
     [FRAME_STARTED] = {run, start, process},
     [FRAME_DENIED] = {run, start, rule, reason},
     [FRAME_ENDED] = {run, start, reason, process, end, usage},
-    [FRAME_HAPPENED] = {start, name},
+    [FRAME_FILE_CHANGED] = {start, name},
     [FRAME_WATCH] = {start, reason},
     [FRAME_RUNNING] = {run, start, process, taken},
-    [FRAME_TAKEN] = {run, taken},
+    [FRAME_DRAINED] = {run, taken},
     [FRAME_RECORD] = {data},
-    [FRAME_SHOW] = {cause, item, data},
+    [FRAME_PROOF] = {cause, item, data},
     [FRAME_START] = {start, offset},
     [FRAME_SIGNAL] = {run, action},
     [FRAME_ENDED_ACK] = {data},
-    [FRAME_KEPT] = {run, taken},
-    [FRAME_ZONE_WANT] = {name},
+    [FRAME_SAVED] = {run, taken},
+    [FRAME_ZONE_REQUEST] = {name},
     [FRAME_RESUME] = {boottime},
     [FRAME_HEARTBEAT] = {accepts_starts},
-    [FRAME_LOOK] = {preflight, reason},
+    [FRAME_PREFLIGHT] = {preflight, reason},
 };
 
-static void pass(struct wire *wire, struct frame *frame)
+static void transcode(struct wire *wire, struct frame *frame)
 {
     for (size_t i = 0; i < PART_COUNT_MAX && PARTS[frame->kind][i] && !wire->failed; i++)
         PARTS[frame->kind][i](wire, frame);
@@ -230,7 +231,7 @@ int frame_decode(struct bytes input, struct frame *ret_frame)
     WIRE_NUMBER(&wire, frame.kind, 1);
     if (input.size > LIMIT_RUNNER_FRAME_SIZE_MAX || frame.kind == 0 || frame.kind >= FRAME_KIND_COUNT)
         return FRAME_MALFORMED;
-    pass(&wire, &frame);
+    transcode(&wire, &frame);
     if (!wire_is_done(&wire))
         return FRAME_MALFORMED;
     *ret_frame = frame;
@@ -242,7 +243,7 @@ void frame_encode(const struct frame *frame, struct buffer *out)
     struct wire wire = wire_writing(out);
     assert(frame->kind > 0 && frame->kind < FRAME_KIND_COUNT);
     buffer_add_u8(out, (uint8_t)frame->kind);
-    pass(&wire, (struct frame *)(uintptr_t)frame); // writing only reads
+    transcode(&wire, (struct frame *)(uintptr_t)frame); // dropping const is safe, because encoding only reads
 }
 
 const struct run_id *frame_acknowledged(const struct frame *frame, size_t *ret_count)

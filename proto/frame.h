@@ -1,18 +1,19 @@
-// frame.h - what the runner and the network process say to each other, one frame per message.
+// frame.h - the IPC protocol between the runner and the network process, one frame per message.
 //
-// Over a SOCK_SEQPACKET pair; fixed layout, little endian, no protobuf: the runner parses nothing
-// that could be clever. A START names a signed definition and a due time; there is no command, user,
-// path or environment in it, so the network process cannot make the runner run anything else.
-// Decoding checks sizes and ranges and nothing else; a malformed frame is FRAME_MALFORMED.
+// Frames go over a SOCK_SEQPACKET pair in a fixed little-endian layout; protobuf is avoided to keep the
+// runner's parser trivial. A START names a signed definition and a due time but no command, user, path or
+// environment, so the network process cannot make the runner execute anything else. Decoding checks only
+// sizes and ranges, and returns FRAME_MALFORMED on failure.
 //
-// Conversation: the runner speaks first (HELLO, then RUNNING for each run it still holds, ENDED for
-// each end not acknowledged). Then both send HEARTBEAT each second. A run is STARTED once, or ENDED
-// without STARTED when its command could not be executed, or was over soon and said nothing, or when it was
-// lost with an earlier runner.
-// What a run says stays in its pipes until it is on disk: the network process looks without taking out, says
-// KEPT, and looks again after TAKEN only, so both count alike and a new network process finds the rest.
-// After a gap of its own the runner's HEARTBEAT says accepts_starts = false and every START is DENIED by rule
-// 0 until a RESUME that was sent after the gap.
+// The runner sends first: HELLO, then RUNNING for each run that it still holds and ENDED for each
+// unacknowledged result. Both sides then send HEARTBEAT every second. A run gets one STARTED; it gets only
+// ENDED if its command could not be executed, ended quickly without output, or was lost with an earlier
+// runner.
+// Output stays in a run's pipes until it is on disk. The network process peeks at the pipes, sends
+// FRAME_SAVED, and peeks again only after FRAME_DRAINED. Both sides thus agree on the offsets, and a
+// restarted network process finds the remaining output. After the runner was suspended, its HEARTBEAT has
+// accepts_starts = false, and runner rule 0 denies every START until a RESUME that was sent after the
+// suspension.
 #ifndef PROTO_FRAME_H
 #define PROTO_FRAME_H
 
@@ -29,37 +30,37 @@ enum {
 enum frame_kind {
     // runner -> network process
     FRAME_HELLO = 1,
-    FRAME_ZONE,    // answer to ZONE_WANT, and again whenever the file changes
-    FRAME_FLOOR,   // what became of a RECORD
-    FRAME_NEED,    // send me this record
-    FRAME_STARTED, // + descriptors: stdout, stderr (read ends)
+    FRAME_ZONE,       // reply to FRAME_ZONE_REQUEST, resent whenever the file changes
+    FRAME_RECORD_ACK, // whether a RECORD was accepted
+    FRAME_NEED,       // requests a missing record
+    FRAME_STARTED,    // carries the read ends of stdout and stderr
     FRAME_DENIED,
-    FRAME_ENDED,    // repeated until ENDED_ACK
-    FRAME_HAPPENED, // something a trigger waits for: `start` names the definition, the trigger and the token
-    FRAME_WATCH,    // what the trigger in `start` watches cannot be looked at: why not; "": it can
-    FRAME_RUNNING,  // after a restart of the network process, for each live run; + descriptors
-    FRAME_TAKEN,    // answer to KEPT
+    FRAME_ENDED,        // repeated until ENDED_ACK
+    FRAME_FILE_CHANGED, // a watched file changed; `start` names the definition, trigger and token
+    FRAME_WATCH,        // status of the file watcher for the trigger in `start`; `reason` is "" if it works
+    FRAME_RUNNING,      // sent for each live run after the network process restarts; carries the pipes
+    FRAME_DRAINED,      // reply to FRAME_SAVED
     // network process -> runner
     FRAME_RECORD,
-    FRAME_SHOW, // an end of another job: why something comes after it; it has to be believed
+    FRAME_PROOF, // an upstream result that justifies a dependency-triggered start
     FRAME_START,
     FRAME_SIGNAL,
-    FRAME_ENDED_ACK, // of up to FRAME_ACK_COUNT_MAX runs
-    FRAME_KEPT,      // output up to here is on disk: take it out of the pipes
-    FRAME_ZONE_WANT,
-    FRAME_RESUME, // I have taken my jobs anew after a gap: accept starts again
-    // both ways, each second; the runner's also at once when accepts_starts changes
+    FRAME_ENDED_ACK, // acknowledges up to FRAME_ACK_COUNT_MAX results
+    FRAME_SAVED,     // output up to these offsets is on disk and can be drained from the pipes
+    FRAME_ZONE_REQUEST,
+    FRAME_RESUME, // jobs were taken over again after a suspension, so starts may resume
+    // Sent in both directions every second; the runner also sends one whenever accepts_starts changes.
     FRAME_HEARTBEAT,
-    // both ways: a preflight check. The reply repeats `preflight`; its `reason` is empty if the job could
-    // start
-    FRAME_LOOK,
+    // A preflight check, in both directions. The reply repeats `preflight`; its `reason` is empty if the job
+    // could start.
+    FRAME_PREFLIGHT,
     FRAME_KIND_COUNT,
 };
 
 enum frame_cause {
     FRAME_SCHEDULED = 1,
-    FRAME_QUEUED, // due earlier, waited for a slot or a busy job
-    FRAME_ORDERED,
+    FRAME_QUEUED, // was due earlier, and waited for a slot or a previous run
+    FRAME_MANUAL,
     FRAME_EVENT,
     FRAME_UPSTREAM,
     FRAME_CATCH_UP,
@@ -67,58 +68,58 @@ enum frame_cause {
     FRAME_BOOT,
     FRAME_MEMBER,
     FRAME_FILE,
-    FRAME_BACKFILL, // a past due time, by an order
+    FRAME_BACKFILL, // a past due time, run on request
     FRAME_CAUSE_COUNT,
 };
 
-// A change of who is in the fleet, as the owner of the job saw it.
+// A membership change, as observed by the job's owner.
 struct frame_member {
-    uint8_t change; // enum definition_member_change; 0: none
+    uint8_t change; // enum definition_member_change, or 0 for none
     struct node_id node;
     uint64_t generation, incarnation;
 };
 
 enum {
-    FRAME_TRIGGER_ORDER = 0xffff, // OCCURRENCE_ORDER: no trigger of the definition, an order
+    FRAME_TRIGGER_MANUAL = 0xffff, // trigger index of a manual run; equals OCCURRENCE_ORDER
 };
 
-// Rules of a DENIED beyond the checks: the conditions of the job (proto/conditions.h). Nothing was started.
+// Runner rules 9 to 11, which deny a start because of the job's conditions (proto/conditions.h).
 enum {
-    FRAME_RULE_NOT_NOW = 9, // one does not hold; the reason has the reading
-    FRAME_RULE_NO_SENSOR,   // this machine cannot tell
-    FRAME_RULE_LOOKING,     // it is being found out: START again soon
+    FRAME_RULE_NOT_NOW = 9, // a condition is not met; the reason includes the reading
+    FRAME_RULE_NO_SENSOR,   // this machine lacks a required sensor
+    FRAME_RULE_PENDING,     // a condition is still being evaluated; resend START soon
 };
 
-// The name under which ZONE_WANT asks for the beginning of tzdata.zi, which tells the version.
+// Pseudo zone name that requests the start of tzdata.zi, which holds the zone data version.
 #define FRAME_ZONE_VERSION "+VERSION"
 
 struct frame_start {
     struct hash definition;  // record id
-    uint16_t trigger;        // index in the definition, or FRAME_TRIGGER_ORDER
-    bool targeted;           // the occurrence's target is this node; else any node, or
-    struct parts_place part; // this part of it, where its number is not 0
-    int64_t due_ms;          // nominal; 0 for an order
+    uint16_t trigger;        // index in the definition, or FRAME_TRIGGER_MANUAL
+    bool targeted;           // the occurrence targets this specific node
+    struct parts_place part; // shard to run; its number is 0 if the job has no shards
+    int64_t due_ms;          // nominal due time, or 0 for a manual run
     enum frame_cause cause;
-    struct hash cause_record;   // of the order or event, or the hash of what happened; zero else
-    struct frame_member member; // of a change of members: what cause_record is the hash of
+    struct hash cause_record;   // id of the run request or event, hash of another cause, or zero
+    struct frame_member member; // for a membership trigger, the change that cause_record hashes
     uint16_t attempt;           // 1, 2, ...
     uint64_t generation;
     uint64_t sent_boottime_ns; // clock_boottime_ns() when sent
-    // Of START alone: the clock of this machine is wrong by this, as far as the network process can tell.
-    int64_t clock_offset_ms; // the true time minus what it shows; 0: it is right
+    // Encoded only in START: the network process's estimate of this machine's clock error.
+    int64_t clock_offset_ms; // true time minus local time, or 0 if the clock is right
 };
 
 // A preflight check that another node requested. The runner returns it unchanged with the result.
 struct frame_preflight {
     struct hash definition; // record id
     struct node_id requester;
-    uint64_t number; // of the requester's query
+    uint64_t number; // sequence number of the requester's query
 };
 
 enum frame_signal {
-    FRAME_TERM = 1, // TERM, and KILL after the definition's grace
+    FRAME_TERM = 1, // SIGTERM, then SIGKILL after the job's grace period
     FRAME_KILL,
-    FRAME_STOP, // freeze it: its time limit stands still. Undone by TERM, and when the network process ends
+    FRAME_STOP, // freezes the run and its time limit; undone by TERM or if the network process exits
     FRAME_CONTINUE,
 };
 
@@ -130,47 +131,49 @@ enum {
 
 struct frame {
     enum frame_kind kind;
-    struct run_id run;        // STARTED DENIED ENDED RUNNING TAKEN SIGNAL KEPT; DENIED: zero where none
-                              // could be computed
-    struct frame_start start; // START; echoed in STARTED DENIED ENDED RUNNING
-    struct frame_preflight preflight; // LOOK
-    struct hash record;               // FLOOR NEED: record id
-    struct hash cause;                // SHOW: the cause that the upstream result belongs to
-    uint8_t place;                    // SHOW: which of several ends, as the trigger names their jobs
-    uint16_t index;                   // SHOW: of the item in the record
-    bool ok;                          // FLOOR: the record was accepted
+    // STARTED DENIED ENDED RUNNING DRAINED SIGNAL SAVED; zero in a DENIED if the definition is unknown
+    struct run_id run;
+    struct frame_start start;         // START; echoed in STARTED DENIED ENDED RUNNING
+    struct frame_preflight preflight; // PREFLIGHT
+    struct hash record;               // RECORD_ACK NEED: record id
+    struct hash cause;                // PROOF: the cause that the upstream result belongs to
+    uint8_t upstream_index;           // PROOF: index of the upstream job in the trigger
+    uint16_t index;                   // PROOF: index of the item in the record
+    bool ok;                          // RECORD_ACK: the record was accepted
     bool accepts_starts;              // HEARTBEAT of the runner
-    uint8_t rule;                     // DENIED: number of the check (RECORDS: 1-8), 0 stale or shutting down
-    char reason[FRAME_REASON_ROOM];   // FLOOR DENIED ENDED WATCH LOOK; "" none
+    uint8_t rule;                     // DENIED: number of the runner rule; 0 if stale or shutting down
+    char reason[FRAME_REASON_ROOM];   // RECORD_ACK DENIED ENDED WATCH PREFLIGHT: packed reason, or ""
     int32_t pid;                      // STARTED RUNNING
-    int64_t started_ms;               // wall; STARTED RUNNING ENDED
-    uint64_t taken[2];                // RUNNING TAKEN KEPT: bytes out of stdout and stderr since the start
+    int64_t started_ms;               // STARTED RUNNING ENDED: wall time of the start
+    uint64_t consumed[2];             // RUNNING DRAINED SAVED: bytes consumed from stdout and stderr so far
     int64_t ended_ms;                 // ENDED
     enum ledger_status status;        // ENDED: ok failed timeout cancelled lost
-    int32_t exit_code;                // ENDED: -1 none
-    int32_t signal;                   // ENDED: what ended it; 0 none
+    int32_t exit_code;                // ENDED: exit code, or -1 if none
+    int32_t signal;                   // ENDED: signal that ended the command, or 0
     uint64_t user_ms, system_ms, memory_bytes; // ENDED
     uint64_t written_bytes, frozen_ms;         // ENDED
     enum frame_signal action;                  // SIGNAL
     union {                                    // one text; the kind selects the member
-        char zone[FRAME_NAME_ROOM];            // ZONE ZONE_WANT: name of the time zone
+        char zone[FRAME_NAME_ROOM];            // ZONE ZONE_REQUEST: name of the time zone
         char build[FRAME_NAME_ROOM];           // HELLO: version of the runner
-        char file_change[FRAME_NAME_ROOM];     // HAPPENED: description of the change, for the event log
+        char file_change[FRAME_NAME_ROOM];     // FILE_CHANGED: description of the change, for the event log
     };
     uint8_t boot[16];     // HELLO
     uint64_t boottime_ns; // RESUME: clock_boottime_ns() when sent
     enum member_confined
-        confined; // HELLO: the most the network process can claim (partly: it shares the runner's uid)
-    bool is_root; // HELLO: the runner can switch users
-    uint16_t
-        slots; // HELLO: how many runs may go on at once; 0: its disk does not keep what it must note first
-    // The payload, a view into the frame. RECORD SHOW: an envelope; ZONE: the zone file, empty if there is
+        // HELLO: best confinement level that the network process may claim; partial if it shares the runner's
+        // uid
+        confined;
+    bool is_root;   // HELLO: the runner can switch users
+    uint16_t slots; // HELLO: maximum concurrent runs, or 0 if the journal cannot be written
+    // The payload, a view into the frame. RECORD PROOF: an envelope; ZONE: the zone file, empty if there is
     // none; ENDED_ACK: run ids (see frame_acknowledged).
     struct bytes data;
 };
 
 int frame_decode(struct bytes input, struct frame *ret_frame) WARN_UNUSED;
 void frame_encode(const struct frame *frame, struct buffer *out);
-const struct run_id *frame_acknowledged(const struct frame *frame, size_t *ret_count); // of ENDED_ACK
+// Returns the run ids in an ENDED_ACK
+const struct run_id *frame_acknowledged(const struct frame *frame, size_t *ret_count);
 
 #endif

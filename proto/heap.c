@@ -10,7 +10,7 @@ enum {
 void heap_deinit(struct heap *heap)
 {
     free(heap->entries);
-    free(heap->places);
+    free(heap->positions);
     *heap = (struct heap){0};
 }
 
@@ -21,28 +21,28 @@ static bool is_before(const struct heap_entry *a, const struct heap_entry *b)
     return a->rank != b->rank ? a->rank < b->rank : a->index < b->index;
 }
 
-static void put(struct heap *heap, size_t place, struct heap_entry entry)
+static void put(struct heap *heap, size_t position, struct heap_entry entry)
 {
-    heap->entries[place] = entry;
-    heap->places[entry.index] = (uint32_t)place + 1;
+    heap->entries[position] = entry;
+    heap->positions[entry.index] = (uint32_t)position + 1;
 }
 
-// Lets an entry rise from `place` towards the first.
-static void rise(struct heap *heap, size_t place, struct heap_entry entry)
+// Stores `entry` at `position`, or above it as far as the heap order requires.
+static void sift_up(struct heap *heap, size_t position, struct heap_entry entry)
 {
-    while (place > 0) {
-        size_t parent = (place - 1) / CHILD_COUNT;
+    while (position > 0) {
+        size_t parent = (position - 1) / CHILD_COUNT;
         if (!is_before(&entry, &heap->entries[parent]))
             break;
-        put(heap, place, heap->entries[parent]);
-        place = parent;
+        put(heap, position, heap->entries[parent]);
+        position = parent;
     }
-    put(heap, place, entry);
+    put(heap, position, entry);
 }
 
-static size_t first_child(const struct heap *heap, size_t place)
+static size_t first_child(const struct heap *heap, size_t position)
 {
-    size_t begin = place * CHILD_COUNT + 1;
+    size_t begin = position * CHILD_COUNT + 1;
     size_t end = MIN_OF(begin + CHILD_COUNT, heap->count);
     size_t best = begin;
     for (size_t child = begin + 1; child < end; child++)
@@ -51,45 +51,46 @@ static size_t first_child(const struct heap *heap, size_t place)
     return best;
 }
 
-static void sink(struct heap *heap, size_t place, struct heap_entry entry)
+static void sift_down(struct heap *heap, size_t position, struct heap_entry entry)
 {
-    while (place * CHILD_COUNT + 1 < heap->count) {
-        size_t child = first_child(heap, place);
+    while (position * CHILD_COUNT + 1 < heap->count) {
+        size_t child = first_child(heap, position);
         if (!is_before(&heap->entries[child], &entry))
             break;
-        put(heap, place, heap->entries[child]);
-        place = child;
+        put(heap, position, heap->entries[child]);
+        position = child;
     }
-    put(heap, place, entry);
+    put(heap, position, entry);
 }
 
-// The entry at `place` is replaced: by one that belongs higher or lower.
-static void settle(struct heap *heap, size_t place, struct heap_entry entry)
+// Replaces the entry at `position` and restores the heap order.
+static void replace_at(struct heap *heap, size_t position, struct heap_entry entry)
 {
-    if (place > 0 && is_before(&entry, &heap->entries[(place - 1) / CHILD_COUNT]))
-        rise(heap, place, entry);
+    if (position > 0 && is_before(&entry, &heap->entries[(position - 1) / CHILD_COUNT]))
+        sift_up(heap, position, entry);
     else
-        sink(heap, place, entry);
+        sift_down(heap, position, entry);
 }
 
-static void make_place(struct heap *heap, uint32_t index)
+static void reserve_index(struct heap *heap, uint32_t index)
 {
-    size_t capacity = heap->place_count;
-    GROW(heap->places, (size_t)index + 1, capacity);
-    if (capacity > heap->place_count)
-        memset(heap->places + heap->place_count, 0, (capacity - heap->place_count) * sizeof *heap->places);
-    heap->place_count = capacity;
+    size_t capacity = heap->position_count;
+    GROW(heap->positions, (size_t)index + 1, capacity);
+    if (capacity > heap->position_count)
+        memset(heap->positions + heap->position_count, 0,
+               (capacity - heap->position_count) * sizeof *heap->positions);
+    heap->position_count = capacity;
 }
 
 void heap_put(struct heap *heap, struct heap_entry entry)
 {
-    make_place(heap, entry.index);
-    if (heap->places[entry.index]) {
-        settle(heap, heap->places[entry.index] - 1, entry);
+    reserve_index(heap, entry.index);
+    if (heap->positions[entry.index]) {
+        replace_at(heap, heap->positions[entry.index] - 1, entry);
         return;
     }
     GROW(heap->entries, heap->count + 1, heap->capacity);
-    rise(heap, heap->count++, entry);
+    sift_up(heap, heap->count++, entry);
 }
 
 void heap_set(struct heap *heap, uint32_t index, int64_t due_ms)
@@ -99,18 +100,18 @@ void heap_set(struct heap *heap, uint32_t index, int64_t due_ms)
 
 bool heap_has(const struct heap *heap, uint32_t index)
 {
-    return index < heap->place_count && heap->places[index];
+    return index < heap->position_count && heap->positions[index];
 }
 
 bool heap_remove(struct heap *heap, uint32_t index)
 {
     if (!heap_has(heap, index))
         return false;
-    size_t place = heap->places[index] - 1;
-    heap->places[index] = 0;
+    size_t position = heap->positions[index] - 1;
+    heap->positions[index] = 0;
     struct heap_entry last = heap->entries[--heap->count];
-    if (place < heap->count)
-        settle(heap, place, last);
+    if (position < heap->count)
+        replace_at(heap, position, last);
     return true;
 }
 

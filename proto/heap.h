@@ -20,18 +20,19 @@ struct heap {
     struct heap_entry *entries; // owned
     size_t count;
     size_t capacity;
-    uint32_t *places; // owned; by index: where its entry is, plus one; 0: not in the heap
-    size_t place_count;
+    uint32_t *positions; // owned; maps an index to its position in `entries` plus one, or 0 if absent
+    size_t position_count;
 };
 
-void heap_deinit(struct heap *heap); // a zeroed heap is an empty one
+void heap_deinit(struct heap *heap); // a zeroed heap is valid and empty
 
 // Adds the entry, or replaces the one with the same index.
 void heap_put(struct heap *heap, struct heap_entry entry);
-// The same with rank 0.
+// Like heap_put, with rank 0.
 void heap_set(struct heap *heap, uint32_t index, int64_t due_ms);
-bool heap_remove(struct heap *heap, uint32_t index); // false: it was not there
+bool heap_remove(struct heap *heap, uint32_t index); // returns false if the index is absent
 bool heap_has(const struct heap *heap, uint32_t index);
-bool heap_first(const struct heap *heap, struct heap_entry *ret); // false: empty
+// Peeks at the earliest entry; false if the heap is empty
+bool heap_first(const struct heap *heap, struct heap_entry *ret);
 
 #endif

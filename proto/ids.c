@@ -3,7 +3,8 @@
 #include <sodium.h>
 #include <string.h>
 
-_Static_assert(sizeof(struct hasher) >= sizeof(crypto_generichash_state), "room for the hash state");
+_Static_assert(sizeof(struct hasher) >= sizeof(crypto_generichash_state),
+               "struct hasher must hold the hash state");
 
 static crypto_generichash_state *hasher_state(struct hasher *hasher)
 {

@@ -1,7 +1,7 @@
-// ids.h - the names machines give to things: keys, hashes and the ids cut from them.
+// ids.h - identifier, key and hash types, and the hash functions that derive them.
 //
-// Every id is the hash of what it names, so two replicas that name the same thing give the same id
-// and nobody hands out numbers. Types differ so that the compiler tells them apart.
+// Every id is a hash of the thing it identifies, so replicas agree on ids without coordination. Each kind has
+// its own struct type so that the compiler catches mix-ups.
 #ifndef PROTO_IDS_H
 #define PROTO_IDS_H
 
@@ -14,7 +14,7 @@ enum {
     RUN_ID_SIZE = 16,
     HASH_SIZE = 32,
     PUBLIC_KEY_SIZE = 32,
-    SECRET_KEY_SIZE = 64, // Ed25519 as libsodium stores it: seed and public key
+    SECRET_KEY_SIZE = 64, // libsodium's Ed25519 format: seed and public key
     SIGNATURE_SIZE = 64,
 };
 
@@ -22,29 +22,30 @@ struct hash {
     uint8_t b[HASH_SIZE];
 };
 
-// A signer: a node, an operator or a root. The first 16 bytes of the tagged hash of its public key.
+// Identifies a node, operator or root: the first 16 bytes of the tagged hash of its public key.
 struct node_id {
     uint8_t b[NODE_ID_SIZE];
 };
 
-struct record_id { // of a signed record: hash of its signed bytes
+struct record_id { // hash of a record's signed bytes
     struct hash hash;
 };
 
-// The beginning of a record id, where many records are named: nobody finds another record that begins alike.
+// The first 16 bytes of a record id, used in long lists. Finding a second record with the same prefix is
+// infeasible.
 struct record_prefix {
     uint8_t b[16];
 };
 
-struct fleet_id { // the record id of genesis
+struct fleet_id { // record id of the genesis record
     struct hash hash;
 };
 
-struct occurrence_id { // one due time of one job
+struct occurrence_id { // identifies one due time of one job
     struct hash hash;
 };
 
-struct run_id { // one attempt of an occurrence on one node
+struct run_id { // identifies one attempt of an occurrence on one node
     uint8_t b[RUN_ID_SIZE];
 };
 
@@ -60,24 +61,25 @@ struct signature {
     uint8_t b[SIGNATURE_SIZE];
 };
 
-// A BLAKE2b-256 over parts: start with a tag (its zero byte is part of it), add, finish.
+// Incremental BLAKE2b-256. hasher_start() first hashes a domain separation tag, including its NUL.
 struct hasher {
     _Alignas(64) uint8_t opaque[384];
 };
 void hasher_start(struct hasher *hasher, const char *tag);
 void hasher_add(struct hasher *hasher, const void *data, size_t size);
 void hasher_add_u64(struct hasher *hasher, uint64_t value);
-void hasher_add_text(struct hasher *hasher, const char *text); // length first, so parts cannot run together
+// length-prefixed, so that adjacent strings are unambiguous
+void hasher_add_text(struct hasher *hasher, const char *text);
 struct hash hasher_finish(struct hasher *hasher);
-// The same of one part.
+// Returns the tagged BLAKE2b-256 of a single byte string.
 struct hash hash_tagged(const char *tag, struct bytes part);
 
-// SipHash-2-4 under a random key: where a hash is worked out by the million and nobody may choose it.
+// Returns SipHash-2-4 of `bytes`: a fast keyed hash whose output an attacker cannot choose.
 uint64_t short_hash(const uint8_t key[16], struct bytes bytes);
 
 struct node_id node_id_of(const struct public_key *key);
 
-// Inline: each is two or three instructions, and asked in every loop over members and records.
+// The comparisons below are inline because they are tiny and used in hot loops.
 static inline bool node_id_equal(const struct node_id *a, const struct node_id *b)
 {
     return memcmp(a, b, sizeof *a) == 0;
@@ -105,7 +107,7 @@ static inline bool run_id_equal(const struct run_id *a, const struct run_id *b)
     return memcmp(a, b, sizeof *a) == 0;
 }
 
-// As memcmp orders ids of any kind. They are hashes: nearly always the first byte decides.
+// Compares two ids like memcmp. Ids are hashes, so the first byte almost always decides.
 static inline int id_compare(const void *a, const void *b, size_t size)
 {
     int order = *(const uint8_t *)a - *(const uint8_t *)b;

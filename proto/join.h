@@ -1,14 +1,14 @@
-// join.h - what a machine with a token and the node that invited it say, over a STREAM_JOIN stream.
+// join.h - the join protocol between a new node with an invite token and the inviting node, over a
+// STREAM_JOIN stream.
 //
-//   joiner -> redeemer   REQUEST   node key 32 | name | chosen 1 | signature by the token key 64 | by the
-//   node key 64 redeemer -> joiner   RECORDS   list of envelopes (proto/message.h), as often as needed
-//                        ADMITTED  the admission's record id 32: all has been said
-//                        REFUSED   one sentence: what, why, what to do
-//   joiner -> redeemer   KEYS      its keys record (envelope of kind 12), so that the fleet can talk to it
-//   from
-//                                  its first packet on; without it a node introduces itself over a stream
-// Both signatures are over "katydid-join-1\0" | the stream's hash | node key | name | chosen, so neither can
-// be used on another connection.
+//   new node -> inviter   REQUEST   node key 32 | name | chosen 1 | token signature 64 | node signature 64
+//   inviter -> new node   RECORDS   a list of envelopes (proto/message.h), repeated as needed
+//                         ADMITTED  the admission's record id 32; ends the inviter's reply
+//                         REFUSED   an error message for the user
+//   new node -> inviter   KEYS      its keys record (kind 12), so that the fleet can reach it immediately;
+//                                   otherwise the node introduces itself over a stream later
+// Both signatures cover "katydid-join-1\0" | stream hash | node key | name | chosen, so they cannot be
+// replayed on another connection.
 #ifndef PROTO_JOIN_H
 #define PROTO_JOIN_H
 
@@ -30,7 +30,7 @@ enum join_type {
 struct join_request {
     struct public_key node_key;
     char name[NAME_ROOM];
-    bool is_chosen; // a person typed it: it may be that of a dead node
+    bool is_chosen; // the user gave the name explicitly, so it may reuse a dead node's name
     struct signature by_token;
     struct signature by_node;
 };
@@ -38,7 +38,7 @@ struct join_request {
 int join_request_decode(struct bytes body, struct join_request *ret) WARN_UNUSED;
 void join_request_encode(const struct join_request *request, struct buffer *out);
 
-// Fills in both signatures.
+// Signs the request with both the token key and the node key.
 void join_request_sign(struct join_request *request, struct bytes stream_hash, const struct secret_key *token,
                        const struct secret_key *node);
 bool join_request_verify(const struct join_request *request, struct bytes stream_hash,

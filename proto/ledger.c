@@ -5,7 +5,7 @@
 #include "proto/codec.h"
 #include "proto/ledger.pb-c.h"
 
-_Static_assert((int)LEDGER_MALFORMED == (int)CODEC_MALFORMED, "one outcome");
+_Static_assert((int)LEDGER_MALFORMED == (int)CODEC_MALFORMED, "error codes must match");
 
 static const struct {
     char name[10];
@@ -81,7 +81,7 @@ struct hash ledger_segment_hash(const struct ledger_segment *segment)
     return hasher_finish(&hasher);
 }
 
-// The items of a body, whatever their kind.
+// The items of a record body, of any kind.
 struct ledger_list {
     void *items;
     size_t count;
@@ -93,7 +93,7 @@ static void ledger_check_list(struct codec *codec, void *out)
     codec_check(codec, list->count > 0);
 }
 
-// `ret_items` is the address of a pointer to items.
+// Decodes a list of items. `ret_items` is the address of the caller's typed item pointer.
 static int ledger_decode(const struct codec_record *record, struct bytes body, struct arena *arena,
                          void *ret_items, size_t *ret_count)
 {
@@ -106,7 +106,7 @@ static int ledger_decode(const struct codec_record *record, struct bytes body, s
     return outcome;
 }
 
-// A body is a list of items: its record, and the functions that the header declares.
+// Defines the codec table for a list of `item`s, and its public decode and encode functions.
 #define LEDGER_LIST(item, ITEM)                                                                              \
     static const struct codec_field ITEM##S_FIELDS[] = {CODEC_PARTS(                                         \
         1, struct ledger_list, items, count, LIMIT_LEDGER_ITEM_COUNT_MAX, struct ledger_##item, &ITEM)};     \
@@ -134,7 +134,7 @@ static void ledger_check_occurrence(struct codec *codec, void *out)
 {
     const struct ledger_occurrence *occurrence = out;
     codec_check(codec, occurrence->life % 2 == 1);
-    // One occurrence, one id: what an order ran once has no due time.
+    // A manual run must have no due time, so that each occurrence has exactly one id.
     codec_check(codec, occurrence->trigger != UINT16_MAX || occurrence->due_ms == 0);
 }
 
@@ -150,7 +150,7 @@ static const struct codec_field OCCURRENCE_FIELDS[] = {
 static const struct codec_record OCCURRENCE = {CODEC_ROWS(OCCURRENCE_FIELDS, struct ledger_occurrence),
                                                .read = ledger_check_occurrence};
 
-// Items that cover more than one due time need a step and have no cause in their place.
+// Validates an item that covers several due times: it needs a step, and must have no cause.
 static void ledger_check_range(struct codec *codec, const struct ledger_occurrence *first, uint32_t count,
                                uint64_t step_ms)
 {
@@ -168,12 +168,12 @@ static void ledger_check_claim(struct codec *codec, void *out)
     ledger_check_range(codec, &claim->occurrence, claim->count, claim->step_ms);
 }
 
-static void ledger_write_claim(const void *in, struct arena *room, void *message)
+static void ledger_write_claim(const void *in, struct arena *scratch, void *message)
 {
     static const struct ledger_epoch none;
     const struct ledger_claim *claim = in;
     Katydid__Ledger__Claim *out = message;
-    (void)room;
+    (void)scratch;
     if (ledger_epoch_compare(&claim->follows, &none) == 0)
         out->follows = NULL;
 }
@@ -196,7 +196,7 @@ static const struct codec_record CLAIM = {CODEC_ROWS(CLAIM_FIELDS, struct ledger
 
 LEDGER_LIST(claim, CLAIM);
 
-// Whatever says more than "it ran and all was well" has an item of its own.
+// Checks that a range result holds only plain successes. Any other run needs an item of its own.
 static void ledger_check_uneventful(struct codec *codec, const struct ledger_result *result)
 {
     codec_check(codec, result->status == LEDGER_OK && result->exit_code == 0 && result->signal == 0);
@@ -214,7 +214,8 @@ static const uint32_t *ledger_read_times(struct codec *codec, const uint32_t *in
     return count ? times : NULL;
 }
 
-// When each run of a range started and ended: the first as every result says it, the others as distances.
+// Decodes the timing of a range result. The first run has absolute times; the others have a start delay and a
+// duration.
 static void ledger_read_result(struct codec *codec, void *out)
 {
     const Katydid__Ledger__Result *in = codec->message;
@@ -229,15 +230,16 @@ static void ledger_read_result(struct codec *codec, void *out)
         codec_instant(codec, ledger_result_ended_ms(result, i));
 }
 
-static void ledger_write_result(const void *in, struct arena *room, void *message)
+static void ledger_write_result(const void *in, struct arena *scratch, void *message)
 {
     const struct ledger_result *result = in;
     Katydid__Ledger__Result *out = message;
-    (void)room;
+    (void)scratch;
     if (memcmp(&result->usage, &(struct ledger_usage){0}, sizeof result->usage) == 0)
         out->usage = NULL;
     out->n_late_ms = out->n_took_ms = result->count > 1 ? result->count - 1 : 0;
-    out->late_ms = (uint32_t *)(uintptr_t)result->late_ms; // packing only reads
+    // Dropping const is safe, because packing only reads
+    out->late_ms = (uint32_t *)(uintptr_t)result->late_ms;
     out->took_ms = (uint32_t *)(uintptr_t)result->took_ms;
 }
 
@@ -275,7 +277,7 @@ static const struct codec_record RESULT = {CODEC_ROWS(RESULT_FIELDS, struct ledg
 
 LEDGER_LIST(result, RESULT);
 
-// A stretch holds no more due times than it has milliseconds.
+// Validates a skip record. Its range can hold at most one due time per millisecond.
 static void ledger_check_verdict(struct codec *codec, void *out)
 {
     const struct ledger_verdict *verdict = out;

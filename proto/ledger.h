@@ -1,8 +1,9 @@
-// ledger.h - what became of due times: claims, results, verdicts, cursors, log segments (kinds 40, 42-45).
+// ledger.h - the records of the signed run history: claims, results, skip records, cursors and log segments
+// (kinds 40, 42-45).
 //
-// A body is a list of items of one kind and one signer, so that a signature costs per commit and not
-// per item; an item's id is (record id, index). Decoded like everything in proto/authority.h; each
-// decoder returns 0 or LEDGER_MALFORMED.
+// A record body is a list of items of one kind from one signer, so that one signature covers a whole commit.
+// An item's id is (record id, index). Decoding follows proto/authority.h; each decoder returns 0 or
+// LEDGER_MALFORMED.
 #ifndef PROTO_LEDGER_H
 #define PROTO_LEDGER_H
 
@@ -12,7 +13,7 @@ enum {
     LEDGER_MALFORMED = 1,
 };
 
-// Ordered: the outcome of an occurrence is the highest of its runs and verdicts, `ok` the highest of all.
+// The order matters: the outcome of an occurrence is the highest status among its runs and skip records.
 enum ledger_status {
     LEDGER_OPEN = 0,
     LEDGER_DENIED,
@@ -28,15 +29,16 @@ enum ledger_status {
 const char *ledger_status_text(enum ledger_status status); // "open" ... "ok"
 
 enum ledger_trait {
-    LEDGER_IS_COMMAND_FAILURE = 1, // the command failed or timed out; counts for retries and self-pause
-    LEDGER_IS_FAILURE = 2,         // the same, or the run was lost
-    LEDGER_IS_NOT_RUN = 4,         // the occurrence was given up without a run
-    LEDGER_IS_PROBLEM = 8,         // needs an operator's attention
-    LEDGER_IS_UNSUCCESSFUL = 16,   // final and not ok
+    // The command failed or timed out; counts for retries and the circuit breaker
+    LEDGER_IS_COMMAND_FAILURE = 1,
+    LEDGER_IS_FAILURE = 2,       // a command failure, or the run was lost
+    LEDGER_IS_NOT_RUN = 4,       // the occurrence ended without a run
+    LEDGER_IS_PROBLEM = 8,       // needs an operator's attention
+    LEDGER_IS_UNSUCCESSFUL = 16, // final and not ok
 };
 bool ledger_status_is(enum ledger_status status, enum ledger_trait trait);
 
-struct ledger_epoch { // totally ordered: number, then node id
+struct ledger_epoch { // ownership epoch; ordered by number, then node id
     uint64_t number;
     struct node_id node;
 };
@@ -44,75 +46,77 @@ int ledger_epoch_compare(const struct ledger_epoch *a, const struct ledger_epoch
 
 struct ledger_occurrence {
     char job[NAME_JOB_ROOM]; // "namespace/name"
-    uint64_t life;           // odd
-    // 0 for what an order asked for: it runs once, whatever becomes of the schedule.
+    uint64_t life;           // the job's incarnation; always odd
+    // 0 for a manual run, which is independent of schedule changes.
     uint64_t schedule_version;
-    uint16_t trigger;      // index in the definition; OCCURRENCE_ORDER (node/core/ledger) for run-now
-    struct node_id target; // zero: any node
-    int64_t due_ms;    // nominal, before jitter; 0 when `cause` stands in for it; both: an order ran it anew
-    struct hash cause; // zero, or the record id of the order, or what happened
+    uint16_t trigger;      // index in the definition, or OCCURRENCE_ORDER for a manual run
+    struct node_id target; // target node, or zero for any
+    int64_t due_ms; // due time before jitter, or 0 if `cause` identifies the occurrence; a backfill has both
+    struct hash cause; // id of the run request, hash of the trigger event, or zero
 };
 
-struct ledger_claim { // kind 40: attempt k of this occurrence goes to node X
+struct ledger_claim { // kind 40: assigns an attempt of an occurrence to a node
     struct ledger_occurrence occurrence;
-    struct run_id run; // of the first due time
+    struct run_id run; // run id for the first due time
     struct node_id executor;
     uint64_t executor_generation;
     uint32_t attempt; // 1..LIMIT_ATTEMPT_MAX
     struct ledger_epoch epoch;
-    struct ledger_epoch follows; // zero: none
+    struct ledger_epoch follows; // the preceding epoch, or zero if none
     struct hash definition;
-    uint32_t count; // due times covered, step_ms apart; 1..LIMIT_CLAIM_COUNT_MAX
+    uint32_t count; // number of due times covered, step_ms apart; 1..LIMIT_CLAIM_COUNT_MAX
     uint64_t step_ms;
     int64_t at_ms;
 };
 
-struct ledger_usage {      // what a run waited, took and was thought to take; 0: none, or not known
-    uint64_t waited_ms;    // for its turn in the queue
-    uint64_t frozen_ms;    // between its start and its end; no run time
-    uint64_t cpu_ms;       // of all its processes
-    uint64_t memory_bytes; // at the peak
+struct ledger_usage {      // timing and resource usage of a run; 0 means none or unknown
+    uint64_t waited_ms;    // time spent in the queue
+    uint64_t frozen_ms;    // time spent frozen, which does not count as run time
+    uint64_t cpu_ms;       // CPU time of all the run's processes
+    uint64_t memory_bytes; // peak memory use
     uint64_t written_bytes;
-    int64_t predicted_start_ms, predicted_end_ms; // as it was first told
+    int64_t predicted_start_ms, predicted_end_ms; // the first prediction made for the run
 };
-extern const struct codec_record ledger_usage_record; // whatever the .proto file (proto/codec.h)
+// Codec table, usable from any .proto file (proto/codec.h)
+extern const struct codec_record ledger_usage_record;
 
-struct ledger_result { // kind 42: how a run ended; signer is the executor
+struct ledger_result { // kind 42: the result of a run, signed by its executor
     struct ledger_occurrence occurrence;
     struct run_id run;
     uint32_t attempt;
     enum ledger_status status; // not LEDGER_OPEN
-    const char *reason;        // packed (proto/reason.h); "": none
-    int64_t started_ms;        // 0: never started
+    const char *reason;        // packed reason (proto/reason.h), or ""
+    int64_t started_ms;        // 0 if the command never started
     int64_t ended_ms;
-    int32_t exit_code; // -1: none
-    int32_t signal;    // 0: none
+    int32_t exit_code; // -1 if the command did not exit normally
+    int32_t signal;    // signal that ended the command, or 0
     uint64_t output_bytes;
-    struct hash log; // of the last segment; zero: no output
-    uint32_t count;  // as in a claim; >1: a range of uneventful ends, `ok`, exit 0, no output
+    struct hash log; // hash of the last log segment, or zero if there was no output
+    uint32_t count;  // number of due times; above 1 for a range of `ok` runs with exit 0 and no output
     uint64_t step_ms;
-    const uint32_t *late_ms; // of a range: count - 1, of the second due time and on; NULL: no range
-    const uint32_t *took_ms; // likewise
+    const uint32_t *late_ms; // start delays of a range's runs after the first (count - 1 items), or NULL
+    const uint32_t *took_ms; // durations of the same runs, or NULL
     uint64_t generation;
     struct hash definition;
-    struct ledger_usage usage; // of a range: of its first run
+    struct ledger_usage usage; // for a range, the usage of its first run
 };
-int64_t ledger_claim_due_ms(const struct ledger_claim *claim, uint32_t index); // of those it covers
-// When the run of the index-th due time of the result was due, started and ended.
+// Returns the claim's index-th due time
+int64_t ledger_claim_due_ms(const struct ledger_claim *claim, uint32_t index);
+// Return the due, start and end time of the index-th run in a result.
 int64_t ledger_result_due_ms(const struct ledger_result *result, uint32_t index);
 int64_t ledger_result_started_ms(const struct ledger_result *result, uint32_t index);
 int64_t ledger_result_ended_ms(const struct ledger_result *result, uint32_t index);
 
-struct ledger_verdict { // kind 43: a status without a run, for one due time or a stretch of them
-    struct ledger_occurrence occurrence; // due_ms: the first
+struct ledger_verdict {                  // kind 43: a skip record, the outcome of due times that had no run
+    struct ledger_occurrence occurrence; // due_ms is the first due time of the range
     int64_t last_due_ms;
-    uint64_t count;            // at least 1; 1 exactly when last_due_ms is due_ms
-    enum ledger_status status; // LEDGER_DENIED..LEDGER_CANCELLED: the others need a run
+    uint64_t count;            // number of due times; 1 if and only if last_due_ms equals due_ms
+    enum ledger_status status; // LEDGER_DENIED..LEDGER_CANCELLED; other statuses need a run
     const char *reason;        // packed (proto/reason.h)
     int64_t at_ms;
 };
 
-struct ledger_cursor { // kind 44: up to which due time a trigger is decided
+struct ledger_cursor { // kind 44: the due time up to which a trigger has been processed
     char job[NAME_JOB_ROOM];
     uint64_t life;
     uint64_t schedule_version;
@@ -122,13 +126,13 @@ struct ledger_cursor { // kind 44: up to which due time a trigger is decided
     struct ledger_epoch epoch;
 };
 
-struct ledger_segment { // kind 45: a stretch of output, chained by hash
+struct ledger_segment { // kind 45: a hash-chained chunk of a run's output
     struct run_id run;
     uint32_t index;
     struct hash previous;
-    struct hash hash; // of previous, run, index, offset, stream, at and data; checked by the decoder
-    uint64_t offset;  // in the run's whole output, dropped bytes counted
-    uint8_t stream;   // 1 stdout, 2 stderr, 0 a note of ours (the middle was dropped)
+    struct hash hash; // hash of previous, run, index, offset, stream, time and data; checked by the decoder
+    uint64_t offset;  // position in the run's output, counting dropped bytes
+    uint8_t stream;   // 1 stdout, 2 stderr, 0 a note from the agent that output was dropped
     int64_t at_ms;
     struct bytes data;
 };

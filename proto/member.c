@@ -5,7 +5,7 @@
 #include "proto/codec.h"
 #include "proto/member.pb-c.h"
 
-_Static_assert((int)MEMBER_MALFORMED == (int)CODEC_MALFORMED, "one outcome");
+_Static_assert((int)MEMBER_MALFORMED == (int)CODEC_MALFORMED, "error codes must match");
 
 uint32_t member_zone_tag(const char *name)
 {
@@ -36,13 +36,14 @@ static void member_read_address(struct codec *codec, void *out)
     codec_check(codec, address_is_unicast(address));
 }
 
-static void member_write_address(const void *in, struct arena *room, void *message)
+static void member_write_address(const void *in, struct arena *scratch, void *message)
 {
     const struct address *address = in;
     Katydid__Member__Address *out = message;
-    (void)room;
+    (void)scratch;
     out->ip =
-        (ProtobufCBinaryData){address->ip_size, (uint8_t *)(uintptr_t)address->ip}; // packing only reads
+        // Dropping const is safe, because packing only reads
+        (ProtobufCBinaryData){address->ip_size, (uint8_t *)(uintptr_t)address->ip};
 }
 
 static const struct codec_field ADDRESS_FIELDS[] = {
@@ -51,7 +52,7 @@ static const struct codec_field ADDRESS_FIELDS[] = {
 static const struct codec_record ADDRESS = {CODEC_ROWS(ADDRESS_FIELDS, struct address),
                                             .read = member_read_address, .write = member_write_address};
 
-// Letters, digits, '-', '.' and '+', as in the file it comes from.
+// Returns true if `text` is a valid zone data version: only letters, digits, '-', '.' and '+'.
 static bool member_is_zone_data(const char *text)
 {
     return strspn(text, "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-.+") == strlen(text);
@@ -69,16 +70,17 @@ static void member_read_alive(struct codec *codec, void *out)
     }
 }
 
-static void member_write_alive(const void *in, struct arena *room, void *message)
+static void member_write_alive(const void *in, struct arena *scratch, void *message)
 {
     const struct member_alive *alive = in;
     Katydid__Member__Alive *out = message;
-    (void)room;
-    out->unknown_zones = (uint32_t *)(uintptr_t)alive->zones.unknown; // packing only reads
+    (void)scratch;
+    // Dropping const is safe, because packing only reads
+    out->unknown_zones = (uint32_t *)(uintptr_t)alive->zones.unknown;
     while (out->n_unknown_zones < COUNT_OF(alive->zones.unknown) &&
            alive->zones.unknown[out->n_unknown_zones])
         out->n_unknown_zones++;
-    if (!alive->copy.ip_size)
+    if (!alive->clone.ip_size)
         out->copy = NULL;
 }
 
@@ -100,10 +102,10 @@ static const struct codec_field ALIVE_FIELDS[] = {
     CODEC_ANY(13, struct member_alive, clock_error_ms),
     CODEC_WORD(14, struct member_alive, zone_data),
     CODEC_ANY(15, struct member_alive, zones.knows_none),
-    CODEC_COUNTER(17, struct member_alive, speaking_ms),
-    CODEC_PART_OR_NONE(18, struct member_alive, copy, &ADDRESS),
+    CODEC_COUNTER(17, struct member_alive, active_ms),
+    CODEC_PART_OR_NONE(18, struct member_alive, clone, &ADDRESS),
     CODEC_NUMBER(19, struct member_alive, storage, 0, MEMBER_STORAGE_FAILED),
-    CODEC_ANY(20, struct member_alive, clock_kept),
+    CODEC_ANY(20, struct member_alive, clock_synced),
     RESOURCES_ROW(21, struct member_alive, capacity),
 };
 static const struct codec_record ALIVE = {CODEC_ROWS(ALIVE_FIELDS, struct member_alive),

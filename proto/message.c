@@ -14,7 +14,7 @@ bool message_is_query(uint8_t type)
     return type >= MESSAGE_QUERY_RUNS && type <= MESSAGE_QUERY_METRICS;
 }
 
-// ---- what messages are made of, each for both directions ----
+// ---- building blocks: each function both encodes and decodes ----
 
 static void blob(struct wire *wire, struct bytes *member)
 {
@@ -26,12 +26,12 @@ static void blob(struct wire *wire, struct bytes *member)
         *member = reader_bytes(&wire->reader, size);
 }
 
-// A text of at most room - 1 bytes without zeroes, checked as valid text.
-static void text(struct wire *wire, char *member, size_t room)
+// Encodes or decodes a string, which must be valid UTF-8 of at most capacity - 1 bytes.
+static void text(struct wire *wire, char *member, size_t capacity)
 {
     struct bytes text = wire->out ? bytes_of_text(member) : (struct bytes){0};
     blob(wire, &text);
-    wire_check(wire, !wire->reader.failed && name_is_text(text, room - 1));
+    wire_check(wire, !wire->reader.failed && name_is_text(text, capacity - 1));
     if (wire->out || wire->failed)
         return;
     if (text.size)
@@ -48,32 +48,32 @@ static void job_name(struct wire *wire, char member[NAME_JOB_ROOM])
 
 typedef void item_layout(struct wire *wire, struct arena *arena, void *item);
 
-// A count and the items, which lie in the arena when they were read. What is read is bounded before memory is
-// taken: by `most`, and by what an item takes on the wire at least.
+// Describes a counted list. When decoding, the count is checked against `max_count` and the minimum wire size
+// of an item before the items are allocated in the arena.
 struct list {
-    void *items; // the address of the pointer to them
+    void *items; // address of the pointer to the items
     size_t *count;
-    size_t item_size, wire_size, most;
+    size_t item_size, wire_size, max_count;
     item_layout *layout;
-    bool is_counted; // before; there is no count here
+    bool is_counted; // an earlier list supplies the count, so none is encoded here
 };
 
-static void *take_list(struct wire *wire, struct arena *arena, const struct list *list, uint32_t count)
+static void *alloc_list(struct wire *wire, struct arena *arena, const struct list *list, uint32_t count)
 {
     void *items = NULL;
-    wire_check(wire, !wire->reader.failed && count <= list->most &&
+    wire_check(wire, !wire->reader.failed && count <= list->max_count &&
                          count <= wire->reader.rest.size / list->wire_size);
     if (wire->failed)
         return NULL;
     arena_allow(arena, count * list->item_size);
-    items = arena_take(arena, count ? count : 1, list->item_size);
+    items = arena_alloc(arena, count ? count : 1, list->item_size);
     wire_check(wire, items != NULL);
     memcpy(list->items, &items, sizeof items);
     *list->count = items ? count : 0;
     return items;
 }
 
-static void pass_list(struct wire *wire, struct arena *arena, const struct list *list)
+static void transcode_list(struct wire *wire, struct arena *arena, const struct list *list)
 {
     uint32_t count = (uint32_t)*list->count;
     char *items;
@@ -82,7 +82,7 @@ static void pass_list(struct wire *wire, struct arena *arena, const struct list 
     if (wire->out)
         memcpy(&items, list->items, sizeof items);
     else
-        items = take_list(wire, arena, list, count);
+        items = alloc_list(wire, arena, list, count);
     for (size_t i = 0; !wire->failed && i < count; i++)
         list->layout(wire, arena, items + i * list->item_size);
 }
@@ -90,10 +90,10 @@ static void pass_list(struct wire *wire, struct arena *arena, const struct list 
 #define LIST(pointer, length, least, max, function)                                                          \
     {                                                                                                        \
         .items = &(pointer), .count = &(length), .item_size = sizeof *(pointer), .wire_size = (least),       \
-        .most = (max), .layout = (function)                                                                  \
+        .max_count = (max), .layout = (function)                                                             \
     }
 
-// Writes as many items as a message takes, at least one.
+// Encodes as many items as fit in one message, at least one, and returns their number.
 static size_t write_list(struct buffer *out, const struct list *list)
 {
     struct wire wire = wire_writing(out);
@@ -126,7 +126,7 @@ int message_list_decode(struct bytes body, struct arena *arena, struct message_l
     struct wire wire = wire_reading(body);
     struct message_list read = {0};
     const struct list list = LIST(read.items, read.count, 4, MESSAGE_LIST_MAX, blob_item);
-    pass_list(&wire, arena, &list);
+    transcode_list(&wire, arena, &list);
     if (!wire_is_valid(&wire))
         return MESSAGE_MALFORMED;
     *ret = read;
@@ -199,7 +199,7 @@ void message_offer_encode(const struct message_offer *offer, struct buffer *out)
     message_ids_encode(offer->ids, offer->count, out);
 }
 
-int message_tell_decode(struct bytes body, struct message_tell *ret)
+int message_dispatch_decode(struct bytes body, struct message_dispatch *ret)
 {
     CLEANUP(arena_deinit) struct arena arena = {0};
     struct ledger_claim *claims;
@@ -207,24 +207,25 @@ int message_tell_decode(struct bytes body, struct message_tell *ret)
     struct reader reader = reader_of(body);
     uint8_t word = reader_u8(&reader), is_overdue = reader_u8(&reader);
     uint64_t since_ms = reader_u64(&reader);
-    bool is_one = !reader.failed && word >= MESSAGE_TELL_OFFER && word <= MESSAGE_TELL_REFUSED &&
+    bool is_one = !reader.failed && word >= MESSAGE_DISPATCH_OFFER && word <= MESSAGE_DISPATCH_REFUSED &&
                   is_overdue <= 1 && since_ms <= LIMIT_WALL_MS_MAX &&
                   !ledger_claims_decode(reader.rest, &arena, &claims, &count) && count == 1 &&
                   claims->count == 1;
     if (is_one)
-        *ret = (struct message_tell){(enum message_tell_word)word, is_overdue, (int64_t)since_ms, *claims};
+        *ret = (struct message_dispatch){(enum message_dispatch_kind)word, is_overdue, (int64_t)since_ms,
+                                         *claims};
     return is_one ? 0 : MESSAGE_MALFORMED;
 }
 
-void message_tell_encode(const struct message_tell *tell, struct buffer *out)
+void message_dispatch_encode(const struct message_dispatch *dispatch, struct buffer *out)
 {
-    buffer_add_u8(out, (uint8_t)tell->word);
-    buffer_add_u8(out, tell->is_overdue);
-    buffer_add_u64(out, (uint64_t)tell->since_ms);
-    ledger_claims_encode(&tell->claim, 1, out);
+    buffer_add_u8(out, (uint8_t)dispatch->kind);
+    buffer_add_u8(out, dispatch->is_overdue);
+    buffer_add_u64(out, (uint64_t)dispatch->since_ms);
+    ledger_claims_encode(&dispatch->claim, 1, out);
 }
 
-// ---- what two nodes compare ----
+// ---- anti-entropy digests ----
 
 unsigned message_window(int64_t moment_ms, int64_t at_ms)
 {
@@ -249,7 +250,7 @@ static void compare(struct wire *wire, struct arena *arena, struct message_compa
     if (!wire->out) {
         wire_check(wire, !wire->reader.failed && compare->count <= LIMIT_COMPARED_JOB_COUNT_MAX);
         arena_allow(arena, LIMIT_COMPARED_JOB_COUNT_MAX * sizeof *compare->jobs);
-        compare->jobs = arena_take(arena, LIMIT_COMPARED_JOB_COUNT_MAX, sizeof *compare->jobs);
+        compare->jobs = arena_alloc(arena, LIMIT_COMPARED_JOB_COUNT_MAX, sizeof *compare->jobs);
         wire_check(wire, compare->jobs != NULL);
     }
     for (size_t i = 0; compare->jobs && !wire->failed && i < compare->count; i++) {
@@ -299,10 +300,11 @@ int message_compared_decode(struct bytes body, struct message_compared *ret)
 void message_compared_encode(const struct message_compared *in, struct buffer *out)
 {
     struct wire wire = wire_writing(out);
-    compared(&wire, (struct message_compared *)(uintptr_t)in); // writing only reads
+    // Dropping const is safe, because encoding only reads
+    compared(&wire, (struct message_compared *)(uintptr_t)in);
 }
 
-// ---- a link by way of another node ----
+// ---- relayed links ----
 
 static void detour(struct wire *wire, struct message_detour *detour)
 {
@@ -324,20 +326,21 @@ int message_detour_decode(struct bytes body, struct message_detour *ret)
 void message_detour_encode(const struct message_detour *in, struct buffer *out)
 {
     struct wire wire = wire_writing(out);
-    detour(&wire, (struct message_detour *)(uintptr_t)in); // writing only reads
+    // Dropping const is safe, because encoding only reads
+    detour(&wire, (struct message_detour *)(uintptr_t)in);
 }
 
-// ---- taking jobs over ----
+// ---- takeovers ----
 
 enum {
-    TAKE_JOB_SIZE_MIN = 4 + 3 + 8 + 8 + 8 + 1,
-    TAKEN_JOB_SIZE_MIN = 4 + 3 + 8 + 8 + 8 + 2 * NODE_ID_SIZE + 4 + 4,
+    TAKEOVER_JOB_SIZE_MIN = 4 + 3 + 8 + 8 + 8 + 1,
+    PROMISE_JOB_SIZE_MIN = 4 + 3 + 8 + 8 + 8 + 2 * NODE_ID_SIZE + 4 + 4,
     CURSOR_SIZE = 8 + 2 + 8,
 };
 
-static void take_job(struct wire *wire, struct arena *arena, void *item)
+static void takeover_job(struct wire *wire, struct arena *arena, void *item)
 {
-    struct message_take_job *job = item;
+    struct message_takeover_job *job = item;
     (void)arena;
     job_name(wire, job->job);
     WIRE_NUMBER(wire, job->life, 8);
@@ -351,21 +354,22 @@ static void take_job(struct wire *wire, struct arena *arena, void *item)
     }
 }
 
-int message_take_decode(struct bytes body, struct arena *arena, struct message_take *ret)
+int message_takeover_decode(struct bytes body, struct arena *arena, struct message_takeover *ret)
 {
     struct wire wire = wire_reading(body);
-    struct message_take take = {0};
-    const struct list list = LIST(take.jobs, take.count, TAKE_JOB_SIZE_MIN, MESSAGE_LIST_MAX, take_job);
-    pass_list(&wire, arena, &list);
-    if (!wire_is_valid(&wire) || !take.count)
+    struct message_takeover takeover = {0};
+    const struct list list =
+        LIST(takeover.jobs, takeover.count, TAKEOVER_JOB_SIZE_MIN, MESSAGE_LIST_MAX, takeover_job);
+    transcode_list(&wire, arena, &list);
+    if (!wire_is_valid(&wire) || !takeover.count)
         return MESSAGE_MALFORMED;
-    *ret = take;
+    *ret = takeover;
     return 0;
 }
 
-size_t message_take_encode(const struct message_take_job *jobs, size_t count, struct buffer *out)
+size_t message_takeover_encode(const struct message_takeover_job *jobs, size_t count, struct buffer *out)
 {
-    const struct list list = LIST(jobs, count, TAKE_JOB_SIZE_MIN, MESSAGE_LIST_MAX, take_job);
+    const struct list list = LIST(jobs, count, TAKEOVER_JOB_SIZE_MIN, MESSAGE_LIST_MAX, takeover_job);
     return write_list(out, &list);
 }
 
@@ -384,9 +388,9 @@ static void run(struct wire *wire, struct arena *arena, void *item)
     wire_bytes(wire, item, RUN_ID_SIZE);
 }
 
-static void taken_job(struct wire *wire, struct arena *arena, void *item)
+static void promise_job(struct wire *wire, struct arena *arena, void *item)
 {
-    struct message_taken_job *job = item;
+    struct message_promise_job *job = item;
     const struct list cursors =
         LIST(job->cursors, job->cursor_count, CURSOR_SIZE, LIMIT_TRIGGER_COUNT_MAX, cursor);
     const struct list running =
@@ -397,29 +401,30 @@ static void taken_job(struct wire *wire, struct arena *arena, void *item)
     WIRE_NUMBER(wire, job->epoch_number, 8);
     WIRE_BYTES(wire, job->epoch_node.b);
     WIRE_BYTES(wire, job->previous_owner.b);
-    pass_list(wire, arena, &cursors);
-    pass_list(wire, arena, &running);
+    transcode_list(wire, arena, &cursors);
+    transcode_list(wire, arena, &running);
 }
 
-int message_taken_decode(struct bytes body, struct arena *arena, struct message_taken *ret)
+int message_promise_decode(struct bytes body, struct arena *arena, struct message_promise *ret)
 {
     struct wire wire = wire_reading(body);
-    struct message_taken taken = {0};
-    const struct list list = LIST(taken.jobs, taken.count, TAKEN_JOB_SIZE_MIN, MESSAGE_LIST_MAX, taken_job);
-    pass_list(&wire, arena, &list);
-    if (!wire_is_valid(&wire) || !taken.count)
+    struct message_promise promise = {0};
+    const struct list list =
+        LIST(promise.jobs, promise.count, PROMISE_JOB_SIZE_MIN, MESSAGE_LIST_MAX, promise_job);
+    transcode_list(&wire, arena, &list);
+    if (!wire_is_valid(&wire) || !promise.count)
         return MESSAGE_MALFORMED;
-    *ret = taken;
+    *ret = promise;
     return 0;
 }
 
-size_t message_taken_encode(const struct message_taken_job *jobs, size_t count, struct buffer *out)
+size_t message_promise_encode(const struct message_promise_job *jobs, size_t count, struct buffer *out)
 {
-    const struct list list = LIST(jobs, count, TAKEN_JOB_SIZE_MIN, MESSAGE_LIST_MAX, taken_job);
+    const struct list list = LIST(jobs, count, PROMISE_JOB_SIZE_MIN, MESSAGE_LIST_MAX, promise_job);
     return write_list(out, &list);
 }
 
-// ---- how jobs fare ----
+// ---- job health ----
 
 static void health(struct wire *wire, struct arena *arena, void *item)
 {
@@ -437,18 +442,18 @@ static void health(struct wire *wire, struct arena *arena, void *item)
 
 #define HEALTH_LIST(list) LIST((list).items, (list).count, 4 + 3 * 8 + 1, MESSAGE_LIST_MAX, health)
 
-int message_healths_decode(struct bytes body, struct arena *arena, struct message_healths *ret)
+int message_health_decode(struct bytes body, struct arena *arena, struct message_health_list *ret)
 {
     struct wire wire = wire_reading(body);
-    struct message_healths read = {0};
-    pass_list(&wire, arena, &(struct list)HEALTH_LIST(read));
+    struct message_health_list read = {0};
+    transcode_list(&wire, arena, &(struct list)HEALTH_LIST(read));
     if (!wire_is_valid(&wire))
         return MESSAGE_MALFORMED;
     *ret = read;
     return 0;
 }
 
-size_t message_healths_encode(const struct message_health *items, size_t count, struct buffer *out)
+size_t message_health_encode(const struct message_health *items, size_t count, struct buffer *out)
 {
     return write_list(out, &(struct list)LIST(items, count, 0, 0, health));
 }
@@ -498,10 +503,11 @@ int message_query_decode(enum message_type type, struct bytes body, struct messa
 void message_query_encode(const struct message_query *in, struct buffer *out)
 {
     struct wire wire = wire_writing(out);
-    any_query(&wire, (struct message_query *)(uintptr_t)in); // writing only reads
+    // Dropping const is safe, because encoding only reads
+    any_query(&wire, (struct message_query *)(uintptr_t)in);
 }
 
-static void sentence(struct wire *wire, struct arena *arena, const char **member)
+static void arena_string(struct wire *wire, struct arena *arena, const char **member)
 {
     struct bytes text = wire->out && *member ? bytes_of_text(*member) : (struct bytes){0};
     blob(wire, &text);
@@ -511,14 +517,14 @@ static void sentence(struct wire *wire, struct arena *arena, const char **member
     wire_check(wire, *member != NULL);
 }
 
-static void story(struct wire *wire, struct arena *arena, void *item)
+static void log_entry(struct wire *wire, struct arena *arena, void *item)
 {
-    struct message_story *story = item;
-    text(wire, story->job, sizeof story->job);
-    WIRE_BYTES(wire, story->occurrence.b);
-    WIRE_NUMBER(wire, story->stamp, 8);
-    WIRE_BYTES(wire, story->node.b);
-    sentence(wire, arena, &story->what);
+    struct message_story *log_entry = item;
+    text(wire, log_entry->job, sizeof log_entry->job);
+    WIRE_BYTES(wire, log_entry->occurrence.b);
+    WIRE_NUMBER(wire, log_entry->stamp, 8);
+    WIRE_BYTES(wire, log_entry->node.b);
+    arena_string(wire, arena, &log_entry->what);
 }
 
 static void started(struct wire *wire, struct arena *arena, void *item)
@@ -534,7 +540,7 @@ static void latest(struct wire *wire, struct arena *arena, void *item)
     WIRE_NUMBER(wire, latest->due_ms, 8);
     WIRE_NUMBER(wire, latest->status, 1);
     wire_check(wire, latest->status <= LEDGER_OK);
-    sentence(wire, arena, &latest->trouble);
+    arena_string(wire, arena, &latest->problem);
 }
 
 static void node(struct wire *wire, struct arena *arena, void *item)
@@ -543,47 +549,49 @@ static void node(struct wire *wire, struct arena *arena, void *item)
     wire_bytes(wire, item, NODE_ID_SIZE);
 }
 
-static void told(struct wire *wire, struct arena *arena, struct message_told *told)
+static void reply(struct wire *wire, struct arena *arena, struct message_reply *reply)
 {
     const struct list lists[] = {
-        LIST(told->envelopes.items, told->envelopes.count, 4, MESSAGE_LIST_MAX, blob_item),
-        LIST(told->stories, told->story_count, 4 + HASH_SIZE + 8 + NODE_ID_SIZE + 4, MESSAGE_LIST_MAX, story),
-        LIST(told->live, told->live_count, RUN_ID_SIZE, LIMIT_RUNNING_COUNT_MAX, run),
-        {.items = &told->live_started_ms,
-         .count = &told->live_count,
-         .item_size = sizeof *told->live_started_ms,
+        LIST(reply->envelopes.items, reply->envelopes.count, 4, MESSAGE_LIST_MAX, blob_item),
+        LIST(reply->log_entries, reply->log_entry_count, 4 + HASH_SIZE + 8 + NODE_ID_SIZE + 4,
+             MESSAGE_LIST_MAX, log_entry),
+        LIST(reply->live, reply->live_count, RUN_ID_SIZE, LIMIT_RUNNING_COUNT_MAX, run),
+        {.items = &reply->live_started_ms,
+         .count = &reply->live_count,
+         .item_size = sizeof *reply->live_started_ms,
          .wire_size = 8,
-         .most = LIMIT_RUNNING_COUNT_MAX,
+         .max_count = LIMIT_RUNNING_COUNT_MAX,
          .layout = started,
          .is_counted = true},
-        LIST(told->latest, told->latest_count, 4 + 8 + 1 + 4, MESSAGE_LIST_MAX, latest),
-        LIST(told->away, told->away_count, NODE_ID_SIZE, MESSAGE_AWAY_MAX, node),
-        LIST(told->queue.items, told->queue.count, 4, MESSAGE_LIST_MAX, blob_item),
-        HEALTH_LIST(told->metrics.jobs),
+        LIST(reply->latest, reply->latest_count, 4 + 8 + 1 + 4, MESSAGE_LIST_MAX, latest),
+        LIST(reply->offline, reply->offline_count, NODE_ID_SIZE, MESSAGE_OFFLINE_MAX, node),
+        LIST(reply->queue.items, reply->queue.count, 4, MESSAGE_LIST_MAX, blob_item),
+        HEALTH_LIST(reply->metrics.jobs),
     };
-    WIRE_NUMBER(wire, told->number, 8);
-    wire_bool(wire, &told->done);
+    WIRE_NUMBER(wire, reply->number, 8);
+    wire_bool(wire, &reply->done);
     for (size_t i = 0; !wire->failed && i < COUNT_OF(lists); i++)
-        pass_list(wire, arena, &lists[i]);
-    text(wire, told->metrics.last_job, sizeof told->metrics.last_job);
-    blob(wire, &told->metrics.meter);
-    sentence(wire, arena, &told->preflight_problem);
+        transcode_list(wire, arena, &lists[i]);
+    text(wire, reply->metrics.last_job, sizeof reply->metrics.last_job);
+    blob(wire, &reply->metrics.meter);
+    arena_string(wire, arena, &reply->preflight_problem);
 }
 
-int message_told_decode(struct bytes body, struct arena *arena, struct message_told *ret)
+int message_reply_decode(struct bytes body, struct arena *arena, struct message_reply *ret)
 {
     struct wire wire = wire_reading(body);
-    struct message_told read = {0};
+    struct message_reply read = {0};
     arena_allow(arena, body.size);
-    told(&wire, arena, &read);
+    reply(&wire, arena, &read);
     if (!wire_is_valid(&wire))
         return MESSAGE_MALFORMED;
     *ret = read;
     return 0;
 }
 
-void message_told_encode(const struct message_told *in, struct buffer *out)
+void message_reply_encode(const struct message_reply *in, struct buffer *out)
 {
     struct wire wire = wire_writing(out);
-    told(&wire, NULL, (struct message_told *)(uintptr_t)in); // writing only reads
+    // Dropping const is safe, because encoding only reads
+    reply(&wire, NULL, (struct message_reply *)(uintptr_t)in);
 }

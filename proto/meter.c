@@ -34,7 +34,7 @@ const uint32_t meter_bounds_ms[] = {5, 10, 25, 100, 250, 1000, 5000, 15000, 6000
 
 const char *const meter_class_names[] = {
     [METER_MEMBERSHIP] = "membership", [METER_TABLE] = "table",         [METER_LEDGER] = "ledger",
-    [METER_REPAIR] = "repair",         [METER_OWNERSHIP] = "ownership", [METER_QUESTIONS] = "questions",
+    [METER_REPAIR] = "repair",         [METER_OWNERSHIP] = "ownership", [METER_QUERIES] = "questions",
     [METER_OTHER] = "other",
 };
 
@@ -78,31 +78,31 @@ enum meter_class meter_class_of(uint8_t message_type)
     case MESSAGE_AUTHORITY:
     case MESSAGE_RECONCILE:
         return METER_TABLE;
-    case MESSAGE_KEEP:
-    case MESSAGE_KEPT:
+    case MESSAGE_STORE:
+    case MESSAGE_STORED:
     case MESSAGE_PROVISIONAL:
         return METER_LEDGER;
     case MESSAGE_OFFER:
-    case MESSAGE_LACK:
+    case MESSAGE_MISSING:
     case MESSAGE_COMPARE:
     case MESSAGE_COMPARED:
         return METER_REPAIR;
-    case MESSAGE_TAKE:
-    case MESSAGE_TAKEN:
-    case MESSAGE_TELL:
+    case MESSAGE_TAKEOVER:
+    case MESSAGE_TAKEOVER_REPLY:
+    case MESSAGE_DISPATCH:
     case MESSAGE_PERMITS:
     case MESSAGE_PERMITTED:
         return METER_OWNERSHIP;
-    case MESSAGE_TOLD:
+    case MESSAGE_REPLY:
     case MESSAGE_WATCH:
     case MESSAGE_WATCH_EVENTS:
-        return METER_QUESTIONS;
+        return METER_QUERIES;
     default:
-        return message_is_query(message_type) ? METER_QUESTIONS : METER_OTHER;
+        return message_is_query(message_type) ? METER_QUERIES : METER_OTHER;
     }
 }
 
-void meter_start(struct meter *meter, int64_t late_ms)
+void meter_count_start(struct meter *meter, int64_t late_ms)
 {
     size_t bucket = 0;
     while (bucket < COUNT_OF(meter_bounds_ms) && late_ms > meter_bounds_ms[bucket])

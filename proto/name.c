@@ -27,8 +27,8 @@ bool name_is_user(struct bytes text)
         return false;
     for (size_t i = 0; i < text.size; i++) {
         uint8_t c = text.data[i];
-        bool fits_behind = c == '.' || c == '-' || c == '@' || (c == '$' && i == text.size - 1);
-        if (!name_is_first(c) && c != '_' && !(i && fits_behind))
+        bool is_allowed_inside = c == '.' || c == '-' || c == '@' || (c == '$' && i == text.size - 1);
+        if (!name_is_first(c) && c != '_' && !(i && is_allowed_inside))
             return false;
     }
     return true;
@@ -42,7 +42,7 @@ size_t name_character_size(struct bytes text)
     size_t size = first >= 0xc2 && first <= 0xdf ? 2 : first >= 0xe0 && first <= 0xef ? 3 : 4;
     if (first < 0xc2 || first > 0xf4 || size > text.size)
         return 0;
-    // Over-long forms, surrogates and what lies beyond U+10FFFF show in the second byte.
+    // The second byte reveals overlong forms, surrogates and code points above U+10FFFF.
     uint8_t second = text.data[1];
     uint8_t lowest = first == 0xe0 ? 0xa0 : first == 0xf0 ? 0x90 : 0x80;
     uint8_t highest = first == 0xed ? 0x9f : first == 0xf4 ? 0x8f : 0xbf;
@@ -106,20 +106,20 @@ bool name_matches(const char *pattern, const char *name)
     return strcmp(pattern, "*") == 0 || strcmp(pattern, name) == 0;
 }
 
-// Goes back to the last `*` only, so the time is at most the product of the two lengths.
-bool name_fits(const char *pattern, const char *text)
+// Backtracks only to the last `*`, so the time is bounded by the product of the two lengths.
+bool name_glob(const char *pattern, const char *text)
 {
-    const char *star = NULL, *behind = NULL;
+    const char *star = NULL, *retry_at = NULL;
     while (*text) {
         if (*pattern == '*') {
             star = pattern++;
-            behind = text;
+            retry_at = text;
         } else if (*pattern == '?' || *pattern == *text) {
             pattern++;
             text++;
         } else if (star) {
             pattern = star + 1;
-            text = ++behind;
+            text = ++retry_at;
         } else {
             return false;
         }

@@ -1,8 +1,8 @@
-// name.h - what a job, namespace, node, label, event or user may be called.
+// name.h - validation and matching of the names of jobs, namespaces, nodes, labels, events and users.
 //
-// A name matches [A-Za-z0-9][A-Za-z0-9._-]{0,62}: it can stand in a shell line, a file name and a
-// terminal without quoting. Other text (reasons, notes, label values, commands) is valid UTF-8
-// without zero bytes; it is escaped where it is printed, not here.
+// A name matches [A-Za-z0-9][A-Za-z0-9._-]{0,62}, so it needs no quoting in a shell, a file name or a
+// terminal. Other text (reasons, notes, label values, commands) must be valid UTF-8 without zero bytes, and
+// is escaped when printed.
 #ifndef PROTO_NAME_H
 #define PROTO_NAME_H
 
@@ -15,26 +15,29 @@ enum {
 };
 
 bool name_is_valid(struct bytes text);
-// Of a user. Systems have more of these than are names: `_aide`, `host$`, `anna@example.org`.
+// Returns true for a valid user name. This is more permissive than name_is_valid, to allow `_aide`, `host$`
+// and `anna@example.org`.
 bool name_is_user(struct bytes text);
-bool name_is_listed(const char *name, const char *list); // "one,two,three"
-// How long the UTF-8 character at the start of `text`, which is not empty, is (RFC 3629, table 3-7 of
-// Unicode); 0: none, or a zero byte.
+bool name_is_listed(const char *name, const char *list); // `list` is comma-separated
+// Returns the size of the UTF-8 character at the start of the non-empty `text`, or 0 for an invalid sequence
+// or a zero byte (RFC 3629; Unicode table 3-7).
 size_t name_character_size(struct bytes text);
-// Valid UTF-8 of at most `size_max` bytes, no zero byte.
+// Returns true if `text` is valid UTF-8 of at most `size_max` bytes, without a zero byte.
 bool name_is_text(struct bytes text, size_t size_max);
-// Drops what is left at the end of a text that was cut within a character.
+// Removes a partial UTF-8 character from the end of a truncated string.
 void name_trim(char *text);
-// Splits "namespace/name" or "name" (namespace `main`); false when either part is no valid name.
+// Splits "namespace/name", or "name" in the namespace `main`. Returns false if either part is not a valid
+// name.
 bool name_split_job(const char *text, char ret_namespace[NAME_ROOM], char ret_name[NAME_ROOM]) WARN_UNUSED;
 // Writes "namespace/name".
 void name_join_job(const char *namespace_name, const char *name, char ret_job[NAME_JOB_ROOM]);
-// "backup" of "main/backup", as people say it; any other as it is. Points into `job`.
+// Returns the job's name for display, without a leading "main/". The result points into `job`.
 const char *name_short_job(const char *job);
 
-// A selector value or scope entry: "*" or an exact match.
+// Returns true if `pattern`, a selector value or scope entry, is "*" or equals `name`.
 bool name_matches(const char *pattern, const char *name);
-// A pattern of names, of events, jobs and files: `*` stands for any characters, `?` for one. Case counts.
-bool name_fits(const char *pattern, const char *text);
+// Matches `text` against a case-sensitive glob pattern, in which `*` matches any characters and `?` matches
+// one.
+bool name_glob(const char *pattern, const char *text);
 
 #endif

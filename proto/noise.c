@@ -3,11 +3,11 @@
 #include <sodium.h>
 #include <string.h>
 
-enum { BLOCK_SIZE = 128 }; // of BLAKE2b, for HMAC
+enum { BLOCK_SIZE = 128 }; // BLAKE2b block size, for HMAC
 
 static const char protocol_name[] = "Noise_XXpsk0_25519_ChaChaPoly_BLAKE2b";
 
-// What the three messages carry, in order. The names are those of the specification.
+// The tokens of the three handshake messages, named as in the specification.
 enum token { NO_TOKEN, TOKEN_PSK, TOKEN_E, TOKEN_S, TOKEN_EE, TOKEN_ES, TOKEN_SE };
 
 static const enum token pattern[3][5] = {
@@ -30,7 +30,7 @@ static void hash_two(struct bytes first, struct bytes second, uint8_t ret_hash[N
     sodium_memzero(&state, sizeof state);
 }
 
-// HMAC (RFC 2104) with a key of one hash, as Noise wants it; BLAKE2b's own keyed mode is something else.
+// HMAC-BLAKE2b (RFC 2104) with a hash-sized key. Noise requires this rather than BLAKE2b's own keyed mode.
 static void hmac(const uint8_t key[NOISE_HASH_SIZE], struct bytes data, uint8_t ret_mac[NOISE_HASH_SIZE])
 {
     uint8_t pad[BLOCK_SIZE], inner[NOISE_HASH_SIZE];
@@ -45,12 +45,12 @@ static void hmac(const uint8_t key[NOISE_HASH_SIZE], struct bytes data, uint8_t 
     sodium_memzero(inner, sizeof inner);
 }
 
-// As many keys as are asked for, each made from the one before.
+// Derives `count` keys with HKDF.
 static void hkdf(const uint8_t chain[NOISE_HASH_SIZE], struct bytes input, size_t count,
                  uint8_t (*ret_keys)[NOISE_HASH_SIZE])
 {
     uint8_t secret[NOISE_HASH_SIZE], block[NOISE_HASH_SIZE + 1];
-    size_t size = 0; // of the key before
+    size_t size = 0; // bytes of the previous key in `block`
     hmac(chain, input, secret);
     for (size_t i = 0; i < count; i++) {
         block[size] = (uint8_t)(i + 1);
@@ -80,7 +80,7 @@ int noise_cipher_seal(struct noise_cipher *cipher, struct bytes associated, stru
     size_t start = out->size;
     bytes_store(cipher->nonce++, nonce + 4, 8);
     buffer_add(out, plain.data, plain.size);
-    buffer_add(out, tag, sizeof tag); // room for the real one
+    buffer_add(out, tag, sizeof tag); // placeholder for the tag
     crypto_aead_chacha20poly1305_ietf_encrypt(out->data + start, NULL, out->data + start, plain.size,
                                               associated.data, associated.size, NULL, nonce, cipher->key);
     return 0;
@@ -101,7 +101,7 @@ int noise_cipher_open(struct noise_cipher *cipher, struct bytes associated, stru
     return 0;
 }
 
-// --- the handshake's running state ---
+// --- symmetric state ---
 
 static struct bytes transcript(const struct noise_handshake *handshake)
 {
@@ -132,14 +132,16 @@ static void mix_shared(struct noise_handshake *handshake)
     sodium_memzero(keys, sizeof keys);
 }
 
-// A one-time key is mixed into the cipher too: else two handshakes would begin with one key and number.
+// Mixes an ephemeral key into both the hash and the cipher key. Otherwise all handshakes would start with the
+// same key and nonce.
 static void mix_one_time(struct noise_handshake *handshake, const struct public_key *key)
 {
     mix_hash(handshake, bytes_of(key->b, PUBLIC_KEY_SIZE));
     mix_key(handshake, key->b);
 }
 
-// Of es and se the first letter is the initiator's key, the second the responder's.
+// Performs the Diffie-Hellman step of ee, es or se. The first letter is the initiator's key, the second the
+// responder's.
 static int mix_token(struct noise_handshake *handshake, enum token token)
 {
     bool ours_is_identity = handshake->initiator ? token == TOKEN_SE : token == TOKEN_ES;
@@ -172,7 +174,8 @@ static int open_and_mix(struct noise_handshake *handshake, struct bytes sealed, 
 
 void noise_handshake_init(struct noise_handshake *handshake, const struct noise_options *options)
 {
-    _Static_assert(sizeof protocol_name - 1 <= NOISE_HASH_SIZE, "a short name is padded, not hashed");
+    _Static_assert(sizeof protocol_name - 1 <= NOISE_HASH_SIZE,
+                   "the protocol name must be short enough to be padded");
     *handshake = (struct noise_handshake){.initiator = options->initiator,
                                           .identity = options->identity,
                                           .one_time = options->one_time,
@@ -266,11 +269,11 @@ static int read_message(struct noise_handshake *handshake, struct bytes message,
     if (reader.rest.size < NOISE_TAG_SIZE)
         return NOISE_MALFORMED;
     size_t start = out->size, size = reader.rest.size - NOISE_TAG_SIZE;
-    buffer_add(out, reader.rest.data, size); // room, overwritten in place
+    buffer_add(out, reader.rest.data, size); // reserves space that the plaintext overwrites
     return open_and_mix(handshake, reader.rest, size ? out->data + start : NULL);
 }
 
-static int settle(struct noise_handshake *handshake, int outcome, struct buffer *out, size_t start)
+static int finish_step(struct noise_handshake *handshake, int outcome, struct buffer *out, size_t start)
 {
     if (outcome == 0) {
         handshake->message++;
@@ -286,7 +289,7 @@ int noise_handshake_write(struct noise_handshake *handshake, struct bytes payloa
     size_t start = out->size;
     if (!is_live(handshake) || !is_writing(handshake))
         return NOISE_OUT_OF_TURN;
-    return settle(handshake, write_message(handshake, payload, out), out, start);
+    return finish_step(handshake, write_message(handshake, payload, out), out, start);
 }
 
 int noise_handshake_read(struct noise_handshake *handshake, struct bytes message, struct buffer *out)
@@ -295,8 +298,8 @@ int noise_handshake_read(struct noise_handshake *handshake, struct bytes message
     if (!is_live(handshake) || is_writing(handshake))
         return NOISE_OUT_OF_TURN;
     if (message.size > NOISE_MESSAGE_SIZE_MAX)
-        return settle(handshake, NOISE_MALFORMED, out, start);
-    return settle(handshake, read_message(handshake, message, out), out, start);
+        return finish_step(handshake, NOISE_MALFORMED, out, start);
+    return finish_step(handshake, read_message(handshake, message, out), out, start);
 }
 
 bool noise_handshake_is_done(const struct noise_handshake *handshake)
@@ -308,7 +311,7 @@ void noise_handshake_split(const struct noise_handshake *handshake, struct noise
                            struct noise_cipher *ret_receive)
 {
     assert(noise_handshake_is_done(handshake));
-    uint8_t keys[2][NOISE_HASH_SIZE]; // of the initiator's direction, of the responder's
+    uint8_t keys[2][NOISE_HASH_SIZE]; // initiator's sending key, then the responder's
     hkdf(handshake->chain, bytes_of(NULL, 0), 2, keys);
     cipher_start(handshake->initiator ? ret_send : ret_receive, keys[0]);
     cipher_start(handshake->initiator ? ret_receive : ret_send, keys[1]);

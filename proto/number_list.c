@@ -2,27 +2,27 @@
 
 #include <assert.h>
 
-static bool read_number(const char **text, unsigned most, unsigned *ret_number)
+static bool read_number(const char **text, unsigned max, unsigned *ret_number)
 {
     const char *begin = *text;
     unsigned number = 0;
-    for (; **text >= '0' && **text <= '9' && number <= most; ++*text)
+    for (; **text >= '0' && **text <= '9' && number <= max; ++*text)
         number = number * 10 + (unsigned)(**text - '0');
-    if (*text == begin || number > most)
+    if (*text == begin || number > max)
         return false;
     *ret_number = number;
     return true;
 }
 
-static bool read_range(const char **text, unsigned most, struct number_list *list)
+static bool read_range(const char **text, unsigned max, struct number_list *list)
 {
     unsigned first, last;
-    if (!read_number(text, most, &first))
+    if (!read_number(text, max, &first))
         return false;
     last = first;
     if (**text == '-') {
         ++*text;
-        if (!read_number(text, most, &last) || last < first)
+        if (!read_number(text, max, &last) || last < first)
             return false;
     }
     for (unsigned number = first; number <= last; number++)
@@ -30,11 +30,11 @@ static bool read_range(const char **text, unsigned most, struct number_list *lis
     return true;
 }
 
-bool number_list_parse(const char *text, unsigned most, struct number_list *ret_list)
+bool number_list_parse(const char *text, unsigned max, struct number_list *ret_list)
 {
     struct number_list list = {0};
-    assert(most <= NUMBER_LIST_MOST);
-    while (read_range(&text, most, &list)) {
+    assert(max <= NUMBER_LIST_MAX);
+    while (read_range(&text, max, &list)) {
         if (!*text) {
             *ret_list = list;
             return true;
@@ -48,5 +48,5 @@ bool number_list_parse(const char *text, unsigned most, struct number_list *ret_
 
 bool number_list_has(const struct number_list *list, unsigned number)
 {
-    return number <= NUMBER_LIST_MOST && list->bits[number / 8] >> number % 8 & 1;
+    return number <= NUMBER_LIST_MAX && list->bits[number / 8] >> number % 8 & 1;
 }

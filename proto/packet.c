@@ -16,7 +16,7 @@ static bool has_summary(enum packet_type type)
     return type == PACKET_PING || type == PACKET_ACK;
 }
 
-static void wall(struct wire *wire, struct packet *packet)
+static void wire_clock(struct wire *wire, struct packet *packet)
 {
     assert(packet->wall_ms < WALL_DOUBTED);
     uint64_t bits = packet->wall_ms | (packet->is_doubted ? WALL_DOUBTED : 0);
@@ -25,20 +25,20 @@ static void wall(struct wire *wire, struct packet *packet)
     packet->is_doubted = bits & WALL_DOUBTED;
 }
 
-// All behind the first byte, for both directions.
-static void pass(struct wire *wire, struct packet *packet)
+// Reads or writes, depending on `wire`, everything after the first byte.
+static void wire_body(struct wire *wire, struct packet *packet)
 {
     if (packet->type != PACKET_NEWS)
         WIRE_NUMBER(wire, packet->sequence, 4);
-    if (packet->type == PACKET_PING && !packet->whole)
+    if (packet->type == PACKET_PING && !packet->is_full)
         WIRE_BYTES(wire, packet->digest.b);
     if (packet->type == PACKET_ACK)
-        wall(wire, packet);
+        wire_clock(wire, packet);
     if (packet->type == PACKET_ASK) {
         WIRE_BYTES(wire, packet->target.b);
         WIRE_NUMBER(wire, packet->wait_ms, 2);
     }
-    if (packet->whole) {
+    if (packet->is_full) {
         WIRE_BYTES(wire, packet->summary.members.b);
         WIRE_BYTES(wire, packet->summary.table.b);
         WIRE_BYTES(wire, packet->summary.authority_head.b);
@@ -47,7 +47,7 @@ static void pass(struct wire *wire, struct packet *packet)
     wire_rest(wire, &packet->items);
 }
 
-static bool are_whole(struct bytes items)
+static bool are_complete(struct bytes items)
 {
     struct packet_item item;
     while (packet_next_item(&items, &item))
@@ -59,13 +59,13 @@ int packet_decode(struct bytes input, struct packet *ret_packet)
 {
     struct wire wire = wire_reading(input);
     uint8_t first = reader_u8(&wire.reader);
-    struct packet packet = {.type = (enum packet_type)(first & TYPE_MASK), .whole = first & FLAG_WHOLE};
+    struct packet packet = {.type = (enum packet_type)(first & TYPE_MASK), .is_full = first & FLAG_WHOLE};
     if (input.size > PACKET_SIZE_MAX || packet.type < PACKET_PING || packet.type > PACKET_NEWS)
         return PACKET_MALFORMED;
-    if ((first & ~(TYPE_MASK | FLAG_WHOLE)) || (packet.whole && !has_summary(packet.type)))
+    if ((first & ~(TYPE_MASK | FLAG_WHOLE)) || (packet.is_full && !has_summary(packet.type)))
         return PACKET_MALFORMED;
-    pass(&wire, &packet);
-    if (!wire_is_done(&wire) || !are_whole(packet.items))
+    wire_body(&wire, &packet);
+    if (!wire_is_done(&wire) || !are_complete(packet.items))
         return PACKET_MALFORMED;
     *ret_packet = packet;
     return 0;
@@ -75,9 +75,9 @@ void packet_encode(const struct packet *packet, struct buffer *out)
 {
     struct wire wire = wire_writing(out);
     struct packet copy = *packet;
-    assert(!packet->whole || has_summary(packet->type));
-    buffer_add_u8(out, (uint8_t)(packet->type | (packet->whole ? FLAG_WHOLE : 0)));
-    pass(&wire, &copy);
+    assert(!packet->is_full || has_summary(packet->type));
+    buffer_add_u8(out, (uint8_t)(packet->type | (packet->is_full ? FLAG_WHOLE : 0)));
+    wire_body(&wire, &copy);
 }
 
 bool packet_next_item(struct bytes *items, struct packet_item *ret_item)

@@ -1,6 +1,6 @@
-// parcel.h - signed records one behind the other: {length u32 | envelope}*.
+// parcel.h - a batch of signed records, encoded as {length u32 | envelope}*.
 //
-// This is how a joining machine keeps what it is handed. Nothing in a parcel is verified; lengths are checked
+// A joining node stores the records it receives in this form. Nothing is verified here except the lengths,
 // against LIMIT_RECORD_SIZE_MAX.
 #ifndef PROTO_PARCEL_H
 #define PROTO_PARCEL_H

@@ -1,9 +1,10 @@
-// parts.h - a due time that is carried out in several runs: on N nodes, in K shards, or rolling over all.
+// parts.h - fan-out: one due time executed as several tasks, on N nodes, in K shards, or rolling over all
+// nodes.
 //
-// Such a job has one owner, like any other, and each due time one occurrence for any node: the whole. No
-// command runs for that. Each part is an occurrence of its own, with attempts, results and a log of its own,
-// and differs from the whole in its target alone: the node where the job rolls, else a number dressed as a
-// node id.
+// A fan-out job has one owner like any other, and each due time has one untargeted occurrence, the fan-out
+// run, which executes no command. Each task is a separate occurrence with its own attempts, results and log.
+// It differs from the fan-out run only in its target: the node for a rolling job, or otherwise a task number
+// encoded as a node id.
 #ifndef PROTO_PARTS_H
 #define PROTO_PARTS_H
 
@@ -11,31 +12,32 @@
 
 enum parts_kind {
     PARTS_NONE,
-    PARTS_NODES,   // `spread: N`: each on a node of its own
-    PARTS_SHARDS,  // `spread: shards K`: each on the best node, which may have several
-    PARTS_ROLLING, // `spread: all` with `rolling`: one for each matching node, batch after batch
+    PARTS_NODES,   // `spread: N`: each task on a different node
+    PARTS_SHARDS,  // `spread: shards K`: each task on the best node, which may get several
+    PARTS_ROLLING, // `spread: all` with `rolling`: one task per matching node, in batches
 };
 
 enum { PARTS_COUNT_MAX = 256 };
 
 struct parts {
     enum parts_kind kind;
-    uint32_t count; // of nodes or shards: 2 and more; else 0
-    // Of rolling alone.
-    uint32_t canary_count;   // nodes that go first, alone; one failure among them stops it
-    uint32_t batch_count;    // nodes at a time; without this and the next: 1
-    uint32_t batch_percent;  // or so many of a hundred, at least 1
-    uint64_t wait_ms;        // from the end of one batch to the next
-    uint32_t failed_percent; // it stops when more than this share of all its nodes have failed
+    uint32_t count; // number of nodes or shards (at least 2), or 0 for other kinds
+    // Only for rolling jobs:
+    uint32_t canary_count;   // nodes that run first; any failure among them stops the rollout
+    uint32_t batch_count;    // nodes per batch; 1 if this and batch_percent are both 0
+    uint32_t batch_percent;  // batch size as a percentage of the nodes, at least one node
+    uint64_t wait_ms;        // pause between batches
+    uint32_t failed_percent; // stop when more than this percentage of the nodes have failed
 };
 
 struct parts_place {
-    uint16_t number; // from 1; 0: it is no numbered part
+    uint16_t number; // task number from 1, or 0 if not a numbered task
     uint16_t count;
 };
 
 bool parts_are_valid(const struct parts *parts);
-struct node_id parts_target(struct parts_place place);           // zero for number 0
-struct parts_place parts_place_of(const struct node_id *target); // number 0: any node, or a real one
+struct node_id parts_target(struct parts_place place); // encodes a task number as a target; zero for number 0
+// Decodes a target; number 0 if it is zero or a real node
+struct parts_place parts_place_of(const struct node_id *target);
 
 #endif

@@ -8,7 +8,7 @@ enum { ITEM_SIZE_BEFORE_JOB = 31 };
 
 _Static_assert((LIMIT_PERMIT_COUNT_MAX + 2) * (ITEM_SIZE_BEFORE_JOB + NAME_JOB_ROOM) <
                    LIMIT_STREAM_FRAME_SIZE_MAX,
-               "a whole list is one message");
+               "a full list must fit in one message");
 
 static void full_name(struct wire *wire, char member[NAME_JOB_ROOM])
 {
@@ -36,13 +36,13 @@ static void item_layout(struct wire *wire, struct permit_list_item *item)
     wire_check(wire, item->limit > 0 && item->limit <= LIMIT_GROUP_COUNT_MAX && item->priority <= 100);
 }
 
-// What is read into is zeroed.
+// Encodes or decodes a permit list. For decoding, `list` must be zeroed.
 static void layout(struct wire *wire, struct permit_list *list)
 {
     full_name(wire, list->group);
     WIRE_NUMBER(wire, list->generation, 8);
     WIRE_NUMBER(wire, list->serial, 8);
-    WIRE_NUMBER(wire, list->question, 8);
+    WIRE_NUMBER(wire, list->challenge, 8);
     WIRE_BYTES(wire, list->awaited.b);
     WIRE_NUMBER(wire, list->count, 2);
     wire_check(wire, list->count <= LIMIT_PERMIT_COUNT_MAX &&

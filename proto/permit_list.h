@@ -1,8 +1,10 @@
-// permit_list.h - what a node and the owner of a group say to each other (node/core/group/groups.h).
+// permit_list.h - the messages between a node and the owner of a concurrency group
+// (node/core/group/groups.h).
 //
-// Both ways it is one layout, as in proto/message.h. MESSAGE_PERMITS is all that a node holds and wants of
-// the group; MESSAGE_PERMITTED is what the owner has in its book of that node, and perhaps a question. Each
-// replaces the one before it, so any may be lost, repeated or late.
+// Both directions use one layout, following the conventions of proto/message.h. MESSAGE_PERMITS lists all
+// permits of the group that a node holds or wants. MESSAGE_PERMITTED is the owner's view of that node's
+// permits, and may ask for a fresh list. Each message replaces the previous one, so messages may be lost,
+// duplicated or delayed.
 #ifndef PROTO_PERMIT_LIST_H
 #define PROTO_PERMIT_LIST_H
 
@@ -12,23 +14,23 @@
 enum { PERMIT_LIST_MALFORMED = 1 };
 
 struct permit_list_item {
-    uint64_t id;    // as its process counts them
-    uint64_t scope; // those with the same one count together
+    uint64_t id;    // permit id, unique within the node's process
+    uint64_t scope; // permits with the same scope share one limit
     int64_t due_ms;
     uint16_t limit;      // 1 to LIMIT_GROUP_COUNT_MAX
-    uint16_t held_count; // from the owner, of one that waits: how many of its scope are held
+    uint16_t held_count; // from the owner, for a waiting permit: number held in its scope
     uint8_t priority;
-    bool is_held;            // from the owner: or granted
-    char job[NAME_JOB_ROOM]; // from the owner, with a held_count: one that holds
+    bool is_held;            // the permit is held or, from the owner, granted
+    char job[NAME_JOB_ROOM]; // the job; from the owner with a held_count, a job that holds a permit
 };
 
 struct permit_list {
     char group[NAME_JOB_ROOM]; // "namespace/name"
-    // Of the node's process, and of its list: later ones have higher serials. From the owner: the last it
-    // took.
+    // The node's generation and the list's increasing serial number. The owner echoes those of the last list
+    // that it accepted.
     uint64_t generation, serial;
-    uint64_t question;              // the owner wants a list that is made after this and names it; 0: none
-    struct node_id awaited;         // from the owner: it grants nothing until this one answers; zero: nobody
+    uint64_t challenge;             // nonce with which the owner requests a fresh list that echoes it, or 0
+    struct node_id awaited;         // from the owner: node that must reply before any grant, or zero
     struct permit_list_item *items; // owned
     size_t count;                   // at most LIMIT_PERMIT_COUNT_MAX
 };

@@ -56,10 +56,10 @@ enum type { TEXT, JOB, NESTED, NUMBER, DURATION, TIME }; // NUMBER and later one
 struct parameter {
     struct bytes name;
     enum type type;
-    size_t index; // among the arguments
+    size_t index; // position among the template's arguments
 };
 
-// `at` points to the opening brace.
+// Parses a template parameter. `at` points to its opening brace.
 static struct parameter read_parameter(const char *at)
 {
     static const char TYPES[][12] = {"}", ":job}", ":reason}", ":number}", ":duration}", ":time}"};
@@ -125,7 +125,7 @@ static struct argument find_argument(const char *clause, struct bytes name)
     return (struct argument){TEXT, bytes_of_text("")};
 }
 
-// Reads at most 18 digits, which cannot overflow.
+// Parses a numeric argument. Reads at most 18 digits, so it cannot overflow.
 static int64_t number_of(struct bytes value)
 {
     int64_t number = 0;
@@ -225,7 +225,7 @@ struct reason_value reason_value_text(const char *text)
 
 struct reason_value reason_value_signed(int64_t number)
 {
-    static const int64_t MAX = 999999999999999999; // as number_of reads them
+    static const int64_t MAX = 999999999999999999; // 18 digits, the most that number_of reads
     return (struct reason_value){.number = MAX_OF(MIN_OF(number, MAX), -MAX)};
 }
 
@@ -234,7 +234,8 @@ struct reason_value reason_value_unsigned(uint64_t number)
     return reason_value_signed((int64_t)MIN_OF(number, (uint64_t)INT64_MAX));
 }
 
-// File names and command output may hold any bytes. Those that are not UTF-8 or are separators become '?'.
+// Appends a text argument, replacing separators and invalid UTF-8 with '?', since file names and command
+// output may hold any bytes.
 static void append_text(struct buffer *out, const char *text)
 {
     char clean[REASON_ARGUMENT_SIZE] = "";
@@ -305,7 +306,8 @@ static void render_argument(struct rendering *rendering, struct argument argumen
     buffer_add_text(&rendering->out, argument.type == JOB ? name_short_job(value.text) : value.text);
 }
 
-// Zero is packed as the empty argument, so one test covers "" and 0.
+// Renders one clause from its template. Zero is packed as an empty argument, so one test omits optional
+// sections for both "" and 0.
 static void render_clause(struct rendering *rendering, const char *clause)
 {
     const char *at = template_of(reason_code(clause));
@@ -374,7 +376,7 @@ struct reason_text reason_text(const char *packed)
     return reason_text_local(packed, NULL);
 }
 
-// ---- for programs ----
+// ---- machine-readable output ----
 
 struct reason_text reason_name(const char *packed)
 {

@@ -1,7 +1,7 @@
-// reason.h - why something happened, as a code with typed arguments, and the renderer that makes English of
-// it.
+// reason.h - reasons: structured codes with typed arguments that say why something happened, and their
+// rendering as English.
 //
-// A reason is stored and sent in packed form: a short zero-terminated UTF-8 string, "" for "no reason".
+// A reason is stored and sent in packed form: a short zero-terminated UTF-8 string, or "" for no reason.
 // Records, frames and jobs hold it as `const char *`; it is copied like any string and compared with strcmp.
 // Programs decide by reason_code() and the argument accessors. Only output goes through reason_text().
 //
@@ -41,7 +41,7 @@ enum reason_code {
         REASON_CODE_COUNT
 };
 
-struct reason { // zeroed: no reason
+struct reason { // a zeroed struct means no reason
     char packed[REASON_SIZE];
 };
 
@@ -57,16 +57,16 @@ struct reason_text {
 // The packed form of a code without arguments, as a string constant: REASON_CONST(DRAINED).
 #define REASON_CONST(name) (&("\2" #name "\3")[0 * REASON_##name])
 
-// Adds the clauses of `packed` after those that `reason` has.
+// Appends the clauses of `packed` to `reason`.
 void reason_append(struct reason *reason, const char *packed);
 // Copies into an array of `size` bytes, shortening long text arguments with "..." if it does not fit, so that
 // the codes and numbers survive. If that is not enough, the end is cut off between characters.
 void reason_copy(char *out, size_t size, const char *packed);
 
-// ---- deciding; NULL counts as "" ----
+// ---- inspecting; NULL counts as "" ----
 
-enum reason_code reason_code(const char *packed);   // of the first clause
-enum reason_class reason_class(const char *packed); // likewise
+enum reason_code reason_code(const char *packed);   // returns the code of the first clause
+enum reason_class reason_class(const char *packed); // returns the class of the first clause
 // Returns the first clause with this code, nested ones included, or NULL. The result points into `packed`.
 const char *reason_find(const char *packed, enum reason_code code);
 // Return an argument of the first clause by its name in the template; 0 or "" if there is none. A nested
@@ -81,7 +81,7 @@ struct reason_clock { // appends a time to `out` in the reader's format
     const void *context;
 };
 
-// Render English. Times are RFC 3339 in UTC unless `clock` is given.
+// Render a reason as English text. Times are RFC 3339 in UTC unless `clock` is given.
 struct reason_text reason_text(const char *packed);
 struct reason_text reason_text_local(const char *packed, const struct reason_clock *clock);
 // Returns the stable lower-case name of the first clause's code, such as "paused"; "" for no reason.
@@ -97,7 +97,7 @@ void reason_scramble(bool is_on);
 // ---- the implementation of reason_make ----
 
 struct reason_value {
-    const char *text; // NULL: it is a number
+    const char *text; // NULL if the value is a number
     int64_t number;
 };
 struct reason_value reason_value_text(const char *text);

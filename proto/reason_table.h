@@ -18,7 +18,7 @@ enum reason_class {
     REASON_CLASS_TOTAL_LIMIT,
     REASON_CLASS_SELF_PAUSED,
     REASON_CLASS_PAUSED,
-    REASON_CLASS_BUSY, // an earlier run of the job was in the way
+    REASON_CLASS_BUSY, // an earlier run of the job was still active
     REASON_CLASS_BLACKOUT,
     REASON_CLASS_WAIT_LIMIT,
     REASON_CLASS_DRAINED,

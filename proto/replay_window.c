@@ -4,7 +4,7 @@
 
 static uint64_t *word_of(struct replay_window *window, uint64_t number)
 {
-    return &window->taken[number % REPLAY_WINDOW_SIZE / 64];
+    return &window->seen[number % REPLAY_WINDOW_SIZE / 64];
 }
 
 static uint64_t bit_of(uint64_t number)
@@ -15,15 +15,14 @@ static uint64_t bit_of(uint64_t number)
 void replay_window_init(struct replay_window *window, uint64_t floor)
 {
     window->top = floor;
-    memset(window->taken, 0xff, sizeof window->taken);
+    memset(window->seen, 0xff, sizeof window->seen);
 }
 
-// Numbers between the old and the new top have not been seen; their bits belonged to numbers that are
-// now below the window.
+// Slides the window up to `number`, clearing the bits of the skipped numbers.
 static void advance(struct replay_window *window, uint64_t number)
 {
     if (number - window->top >= REPLAY_WINDOW_SIZE)
-        memset(window->taken, 0, sizeof window->taken);
+        memset(window->seen, 0, sizeof window->seen);
     else
         for (uint64_t skipped = window->top + 1; skipped != number; skipped++)
             *word_of(window, skipped) &= ~bit_of(skipped);
@@ -31,7 +30,7 @@ static void advance(struct replay_window *window, uint64_t number)
     window->top = number;
 }
 
-bool replay_window_take(struct replay_window *window, uint64_t number)
+bool replay_window_accept(struct replay_window *window, uint64_t number)
 {
     if (number > window->top) {
         advance(window, number);

@@ -1,8 +1,8 @@
-// replay_window.h - which numbered packets were already here, whatever the order they came in.
+// replay_window.h - a sliding anti-replay window for packet sequence numbers.
 //
-// Remembers the highest number and which of the REPLAY_WINDOW_SIZE numbers up to it were taken. A number
-// below the window counts as taken: a packet that late is lost rather than risked. Ask only after a
-// packet has proved genuine, else a forged number would push the window past the real ones.
+// Tracks the highest number and which of the last REPLAY_WINDOW_SIZE numbers were seen. Older numbers are
+// rejected. Check a packet only after authenticating it, or a forged number could push the window past real
+// packets.
 // Source: RFC 4303, section 3.4.3, with a ring of bits.
 #ifndef PROTO_REPLAY_WINDOW_H
 #define PROTO_REPLAY_WINDOW_H
@@ -12,14 +12,15 @@
 enum { REPLAY_WINDOW_SIZE = 1024 };
 
 struct replay_window {
-    uint64_t top;                            // the highest taken
-    uint64_t taken[REPLAY_WINDOW_SIZE / 64]; // bit number % REPLAY_WINDOW_SIZE; those up to `top` count
+    uint64_t top; // highest number accepted
+    // Bitmap of the numbers seen, indexed by number % REPLAY_WINDOW_SIZE
+    uint64_t seen[REPLAY_WINDOW_SIZE / 64];
 };
 
-// Everything up to and including `floor` counts as taken.
+// Initializes the window with all numbers up to and including `floor` marked as seen.
 void replay_window_init(struct replay_window *window, uint64_t floor);
 
-// True the first time a number is seen; false for a repetition and for one below the window.
-bool replay_window_take(struct replay_window *window, uint64_t number) WARN_UNUSED;
+// Marks `number` as seen. Returns false if it is a duplicate or below the window.
+bool replay_window_accept(struct replay_window *window, uint64_t number) WARN_UNUSED;
 
 #endif

@@ -6,14 +6,14 @@
 #include "proto/codec.h"
 #include "proto/name.h"
 
-static const char UNITS[] = "KMGT"; // of memory, each 1,024 times the one before
+static const char UNITS[] = "KMGT"; // size suffixes, in ascending order
 
 static bool is_memory(const struct resources_item *item)
 {
     return strcmp(item->name, RESOURCES_MEMORY) == 0;
 }
 
-static uint64_t most_of(const struct resources_item *item)
+static uint64_t max_amount(const struct resources_item *item)
 {
     if (strcmp(item->name, RESOURCES_SLOTS) == 0)
         return LIMIT_RUNNING_COUNT_MAX;
@@ -23,7 +23,7 @@ static uint64_t most_of(const struct resources_item *item)
 static void check_item(struct codec *codec, void *out)
 {
     const struct resources_item *item = out;
-    codec_check(codec, name_is_valid(bytes_of_text(item->name)) && item->amount <= most_of(item));
+    codec_check(codec, name_is_valid(bytes_of_text(item->name)) && item->amount <= max_amount(item));
 }
 
 static const struct codec_field FIELDS[] = {
@@ -46,8 +46,8 @@ uint64_t resources_capacity(const struct resources *capacity, const char *name)
     return !amount && strcmp(name, RESOURCES_SLOTS) == 0 ? LIMIT_RUNNING_COUNT_MAX : amount;
 }
 
-const struct resources_item *resources_find_lack(const struct resources *capacity,
-                                                 const struct resources *demand)
+const struct resources_item *resources_find_shortage(const struct resources *capacity,
+                                                     const struct resources *demand)
 {
     for (size_t i = 0; i < demand->count; i++)
         if (demand->items[i].amount > resources_capacity(capacity, demand->items[i].name))
@@ -55,7 +55,8 @@ const struct resources_item *resources_find_lack(const struct resources *capacit
     return NULL;
 }
 
-// Digits, and up to three behind a point, in thousandths. Returns what follows them; NULL: there are none.
+// Parses a number with up to three decimals into thousandths. Returns the text after it, or NULL if it is
+// invalid.
 static const char *read_milli(const char *text, uint64_t *ret_milli)
 {
     size_t whole = strspn(text, "0123456789");
@@ -77,12 +78,13 @@ uint64_t resources_parse_size(const char *text, uint64_t base, uint64_t max_byte
     const char *rest = read_milli(text, &milli);
     if (!rest || (rest[0] && (rest[1] || !strchr("KMGTkmgt", rest[0]))) || (!rest[0] && milli % 1000))
         return 0;
-    for (const char *unit = UNITS; rest[0] && unit <= strchr(UNITS, rest[0] & ~0x20); unit++) // upper case
+    // & ~0x20 converts to upper case
+    for (const char *unit = UNITS; rest[0] && unit <= strchr(UNITS, rest[0] & ~0x20); unit++)
         factor *= base;
     return milli <= max_bytes * 1000 / factor ? milli * factor / 1000 : 0;
 }
 
-// Returns 0 if the text is invalid.
+// Parses the amount of a resource. Returns 0 if the text is invalid.
 static uint64_t read_amount(const struct resources_item *item, const char *text)
 {
     uint64_t milli;
@@ -98,20 +100,21 @@ const char *resources_parse(const char *name, const char *amount, struct resourc
 {
     struct resources_item item = {0};
     if (strlen(name) >= sizeof item.name || !name_is_valid(bytes_of_text(name)))
-        return "a resource is called slots, cpu, memory, or by up to 15 letters and digits, like gpu";
+        return "a resource name is slots, cpu, memory, or up to 15 letters and digits, like gpu";
     memcpy(item.name, name, strlen(name));
     item.amount = read_amount(&item, amount);
-    if (item.amount && item.amount <= most_of(&item)) {
+    if (item.amount && item.amount <= max_amount(&item)) {
         *ret_item = item;
         return NULL;
     }
-    _Static_assert(LIMIT_RUNNING_COUNT_MAX == 1024 && RESOURCES_AMOUNT_MAX == 10000000, "as people are told");
+    _Static_assert(LIMIT_RUNNING_COUNT_MAX == 1024 && RESOURCES_AMOUNT_MAX == 10000000,
+                   "update the messages below");
     if (strcmp(name, RESOURCES_SLOTS) == 0)
-        return "slots are a whole number from 1 to 1024";
+        return "slots must be a whole number from 1 to 1024";
     if (strcmp(name, RESOURCES_CPU) == 0)
-        return "cpu is a number of cores from 0.001 to 10000, like 0.5";
-    return is_memory(&item) ? "memory is a size from 1 to 64T, like 64M or 1.5G"
-                            : "an amount is a whole number from 1 to 10000000";
+        return "cpu must be a number of cores from 0.001 to 10000, like 0.5";
+    return is_memory(&item) ? "memory must be a size from 1 to 64T, like 64M or 1.5G"
+                            : "the amount must be a whole number from 1 to 10000000";
 }
 
 const char *resources_parse_pair(const char *text, struct resources_item *ret_item)
@@ -119,7 +122,7 @@ const char *resources_parse_pair(const char *text, struct resources_item *ret_it
     const char *equals = strchr(text, '=');
     char name[2 * RESOURCES_NAME_ROOM] = "";
     if (!equals)
-        return "write a name and an amount, like gpu=1";
+        return "expected a name and an amount, like gpu=1";
     memcpy(name, text, MIN_OF((size_t)(equals - text), sizeof name - 1));
     return resources_parse(name, equals + 1, ret_item);
 }

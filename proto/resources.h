@@ -1,7 +1,7 @@
-// resources.h - what a node has, and what a run demands of it: slots, cpu, memory, and things with a name.
+// resources.h - a node's capacity and a run's demand: slots, cpu, memory and user-named resources.
 //
-// A node tells its capacity in its alive record; a job's demand is part of its definition. What a list does
-// not name is none, but for slots: a run takes one, and a node that names none has as many as may ever run.
+// A node announces its capacity in its alive record; a job's demand is part of its definition. An unlisted
+// resource counts as 0, except for slots: a run takes one by default, and a node has LIMIT_RUNNING_COUNT_MAX.
 #ifndef PROTO_RESOURCES_H
 #define PROTO_RESOURCES_H
 
@@ -14,15 +14,15 @@
 #define RESOURCES_MEMORY_BYTES_MAX (UINT64_C(1) << 46)
 
 enum {
-    RESOURCES_COUNT_MAX = 10, // an alive record fits into a datagram
+    RESOURCES_COUNT_MAX = 10, // keeps an alive record within one datagram
     RESOURCES_NAME_ROOM = 16,
-    RESOURCES_AMOUNT_MAX = 10000000, // of all but memory
+    RESOURCES_AMOUNT_MAX = 10000000, // limit for all resources except memory and slots
     RESOURCES_TEXT_ROOM = 48,
 };
 
 struct resources_item {
-    char name[RESOURCES_NAME_ROOM]; // first: no two of a list have the same
-    uint64_t amount;                // 1 and more
+    char name[RESOURCES_NAME_ROOM]; // must be first: it is the list's unique key
+    uint64_t amount;                // at least 1
 };
 
 struct resources {
@@ -30,7 +30,7 @@ struct resources {
     size_t count;
 };
 
-// Of a message with a name in field 1 and an amount in field 2, whatever the .proto file (proto/codec.h).
+// Codec table for any message with a name in field 1 and an amount in field 2 (proto/codec.h).
 extern const struct codec_record resources_record;
 #define RESOURCES_ROW(field, type, member)                                                                   \
     {                                                                                                        \
@@ -39,16 +39,20 @@ extern const struct codec_record resources_record;
             .part = &resources_record                                                                        \
     }
 
-uint64_t resources_amount(const struct resources *resources, const char *name);  // 0: not named
-uint64_t resources_capacity(const struct resources *capacity, const char *name); // and slots by default
-// The first of the demand of which the capacity has too little; NULL: it fits.
-const struct resources_item *resources_find_lack(const struct resources *capacity,
-                                                 const struct resources *demand);
+uint64_t resources_amount(const struct resources *resources, const char *name); // returns 0 if not listed
+// Like resources_amount, with the default for slots
+uint64_t resources_capacity(const struct resources *capacity, const char *name);
+// Returns the first item of `demand` that exceeds the capacity, or NULL if everything fits.
+const struct resources_item *resources_find_shortage(const struct resources *capacity,
+                                                     const struct resources *demand);
 
-// "gpu" and "2", "cpu" and "0.5", "memory" and "64M". NULL, or what belongs there.
+// Parses a resource name and amount, such as "cpu" and "0.5" or "memory" and "64M". Returns NULL on success,
+// or a message that says what was expected.
 const char *resources_parse(const char *name, const char *amount, struct resources_item *ret_item);
-const char *resources_parse_pair(const char *text, struct resources_item *ret_item); // "gpu=2"
-// The amount as it is read. `is_short`: memory may be rounded, as people want it in a table.
+// Parses the form "gpu=2"
+const char *resources_parse_pair(const char *text, struct resources_item *ret_item);
+// Prints an amount in the syntax that resources_parse accepts. With `is_short`, memory may be rounded for
+// display.
 void resources_print(const struct resources_item *item, bool is_short, char out[RESOURCES_TEXT_ROOM]);
 
 // Parses a size such as "4096", "64k" or "1.5G" (up to three decimals). K, M, G and T, in either case, are

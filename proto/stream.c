@@ -6,18 +6,18 @@
 enum {
     LENGTH_SIZE = 4,
     VERSION_SIZE = 1,
-    WISH_SIZE = 47, // payload of message 1
-    CALL_SIZE = VERSION_SIZE + DH_SIZE + WISH_SIZE + NOISE_TAG_SIZE,
+    REQUEST_SIZE = 47, // size of the payload of message 1
+    CALL_SIZE = VERSION_SIZE + DH_SIZE + REQUEST_SIZE + NOISE_TAG_SIZE,
     ANSWER_SIZE = DH_SIZE + DH_SIZE + NOISE_TAG_SIZE + NOISE_TAG_SIZE,
     CONFIRM_SIZE_MIN = DH_SIZE + NOISE_TAG_SIZE + NOISE_TAG_SIZE,
     CONFIRM_SIZE_MAX = CONFIRM_SIZE_MIN + STREAM_PAYLOAD_OF_CONFIRM_MAX,
     FRAME_SIZE_MIN = 1 + NOISE_TAG_SIZE,
     FRAME_SIZE_MAX = FRAME_SIZE_MIN + LIMIT_STREAM_FRAME_SIZE_MAX,
-    KEPT_INPUT_SIZE = 4096, // an idle stream holds on to no more than this
+    KEPT_INPUT_SIZE = 4096, // largest input buffer that an idle stream keeps
 };
 
-_Static_assert((int)NOISE_KEY_SIZE == (int)HASH_SIZE, "a hash is a key");
-_Static_assert((int)ANSWER_SIZE <= (int)CALL_SIZE, "a stranger gets no more than it sent");
+_Static_assert((int)NOISE_KEY_SIZE == (int)HASH_SIZE, "a hash is used as the pre-shared key");
+_Static_assert((int)ANSWER_SIZE <= (int)CALL_SIZE, "message 2 must not be larger than message 1");
 
 static const bool moves[STREAM_STATE_COUNT][STREAM_STATE_COUNT] = {
     [STREAM_CALLING] = {[STREAM_ANSWERED] = true, [STREAM_BROKEN] = true},
@@ -73,7 +73,7 @@ static void start_handshake(struct stream *stream)
                                     .identity = stream->options.identity,
                                     .one_time = stream->options.one_time,
                                     .prologue = buffer_view(&prologue)};
-    // Everybody who belongs here knows the fleet id, and nobody else does.
+    // The fleet id is known only to members and token holders, so it can serve as a shared secret.
     struct hash shared =
         hash_tagged("katydid/1 stream key", bytes_of(stream->options.fleet.hash.b, HASH_SIZE));
     memcpy(options.shared, shared.b, NOISE_KEY_SIZE);
@@ -83,7 +83,7 @@ static void start_handshake(struct stream *stream)
     sodium_memzero(&stream->options.identity, sizeof stream->options.identity);
 }
 
-// Appends a handshake message with its length in front, and `version` before it where there is one.
+// Appends a length-prefixed handshake message, starting with `version` if that is not empty.
 static int write_message(struct stream *stream, struct bytes version, struct bytes payload)
 {
     CLEANUP(buffer_deinit) struct buffer message = {0};
@@ -105,14 +105,14 @@ static int read_message(struct stream *stream, struct bytes message)
 static void write_call(struct stream *stream)
 {
     static const uint8_t version = STREAM_VERSION;
-    uint8_t wish[WISH_SIZE] = {(uint8_t)stream->options.purpose};
-    memcpy(wish + 1, stream->options.tag, STREAM_TAG_SIZE);
+    uint8_t request[REQUEST_SIZE] = {(uint8_t)stream->options.purpose};
+    memcpy(request + 1, stream->options.tag, STREAM_TAG_SIZE);
     start_handshake(stream);
-    int outcome = write_message(stream, bytes_of(&version, VERSION_SIZE), bytes_of(wish, sizeof wish));
-    assert(outcome == 0); // message 1 has no key agreement in it that could fail
+    int outcome = write_message(stream, bytes_of(&version, VERSION_SIZE), bytes_of(request, sizeof request));
+    assert(outcome == 0); // message 1 involves no key agreement, so it cannot fail
 }
 
-// Message 1: what the caller wants is read by who knows the fleet.
+// Reads message 1, which carries the initiator's purpose and tag.
 static int read_call(struct stream *stream, struct bytes message, struct stream_event *ret_event)
 {
     if (message.data[0] != STREAM_VERSION)
@@ -121,17 +121,17 @@ static int read_call(struct stream *stream, struct bytes message, struct stream_
     int outcome = read_message(stream, bytes_of(message.data + VERSION_SIZE, message.size - VERSION_SIZE));
     if (outcome)
         return outcome;
-    const uint8_t *wish = stream->payload.data;
-    if (wish[0] != STREAM_JOIN && wish[0] != STREAM_PEER)
+    const uint8_t *request = stream->payload.data;
+    if (request[0] != STREAM_JOIN && request[0] != STREAM_PEER)
         return STREAM_UNKNOWN_PURPOSE;
-    stream->options.purpose = (enum stream_purpose)wish[0];
+    stream->options.purpose = (enum stream_purpose)request[0];
     move(stream, STREAM_CALLED);
     *ret_event = (struct stream_event){.kind = STREAM_EVENT_CALLED, .purpose = stream->options.purpose};
-    memcpy(ret_event->tag, wish + 1, STREAM_TAG_SIZE);
+    memcpy(ret_event->tag, request + 1, STREAM_TAG_SIZE);
     return 0;
 }
 
-static void name_connection(struct stream *stream)
+static void save_hash(struct stream *stream)
 {
     memcpy(stream->hash, stream->handshake.hash, sizeof stream->hash);
 }
@@ -141,7 +141,7 @@ static int read_answer(struct stream *stream, struct bytes message, struct strea
     int outcome = read_message(stream, message);
     if (outcome)
         return outcome;
-    name_connection(stream);
+    save_hash(stream);
     move(stream, STREAM_ANSWERED);
     *ret_event = (struct stream_event){.kind = STREAM_EVENT_ANSWERED,
                                        .purpose = stream->options.purpose,
@@ -153,7 +153,7 @@ static void open_stream(struct stream *stream)
 {
     noise_handshake_split(&stream->handshake, &stream->send, &stream->receive);
     stream->remote = stream->handshake.remote_identity;
-    noise_handshake_deinit(&stream->handshake); // what is recorded today cannot be read with tomorrow's loot
+    noise_handshake_deinit(&stream->handshake); // erase the ephemeral keys, for forward secrecy
     move(stream, STREAM_OPEN);
 }
 
@@ -170,7 +170,7 @@ static int read_confirm(struct stream *stream, struct bytes message, struct stre
     return 0;
 }
 
-// Frames are decrypted where they lie.
+// Decrypts a frame in place.
 static int read_frame(struct stream *stream, struct bytes message, struct stream_event *ret_event)
 {
     uint8_t *plain = stream->input.data + (message.data - stream->input.data);
@@ -187,11 +187,11 @@ static int read_frame(struct stream *stream, struct bytes message, struct stream
 
 // --- input ---
 
-// What each state awaits. In the others it is our turn and the peer has to wait.
+// The message that each state expects. In the other states it is our turn, and any input is an error.
 static const struct {
     size_t size_min, size_max;
     int (*read)(struct stream *stream, struct bytes message, struct stream_event *ret_event);
-} awaited[STREAM_STATE_COUNT] = {
+} expected[STREAM_STATE_COUNT] = {
     [STREAM_CALLING] = {ANSWER_SIZE, ANSWER_SIZE, read_answer},
     [STREAM_LISTENING] = {CALL_SIZE, CALL_SIZE, read_call},
     [STREAM_ACCEPTED] = {CONFIRM_SIZE_MIN, CONFIRM_SIZE_MAX, read_confirm},
@@ -214,7 +214,7 @@ void stream_deinit(struct stream *stream)
     sodium_memzero(stream, sizeof *stream);
 }
 
-// Forgets what stream_next has handed out. A large frame's memory is not kept by an idle stream.
+// Discards the input that stream_next has consumed, and frees a large buffer once it is empty.
 static void drop_consumed(struct stream *stream)
 {
     if (stream->consumed < stream->input.size)
@@ -234,16 +234,16 @@ void stream_receive(struct stream *stream, struct bytes bytes)
     buffer_add(&stream->input, bytes.data, bytes.size);
 }
 
-// The next whole message, if there is one; else *ret_message stays empty. The length is judged as soon as it
-// is there.
-static int take_message(struct stream *stream, struct bytes *ret_message)
+// Sets *ret_message to the next complete message, if there is one. The length is validated as soon as it
+// arrives.
+static int next_message(struct stream *stream, struct bytes *ret_message)
 {
     struct reader reader = reader_of(bytes_of(stream->input.data, stream->input.size));
     reader_bytes(&reader, stream->consumed);
     uint32_t size = reader_u32(&reader);
     if (reader.failed)
         return 0;
-    if (size < awaited[stream->state].size_min || size > awaited[stream->state].size_max)
+    if (size < expected[stream->state].size_min || size > expected[stream->state].size_max)
         return STREAM_BAD_LENGTH;
     struct bytes message = reader_bytes(&reader, size);
     if (reader.failed)
@@ -271,26 +271,26 @@ bool stream_next(struct stream *stream, struct stream_event *ret_event)
         drop_consumed(stream);
     if (stream->input.size == 0)
         return false;
-    int outcome = awaited[stream->state].read ? take_message(stream, &message) : STREAM_OUT_OF_TURN;
+    int outcome = expected[stream->state].read ? next_message(stream, &message) : STREAM_OUT_OF_TURN;
     if (outcome == 0 && message.size)
-        outcome = awaited[stream->state].read(stream, message, ret_event);
+        outcome = expected[stream->state].read(stream, message, ret_event);
     if (outcome == 0)
         return message.size > 0;
     fail(stream, outcome);
     return next_broken(stream, ret_event);
 }
 
-// --- our turn ---
+// --- output ---
 
 int stream_accept(struct stream *stream)
 {
-    if (stream->state == STREAM_BROKEN) // by what came while the caller was making up its mind
+    if (stream->state == STREAM_BROKEN) // bad input may have arrived since STREAM_EVENT_CALLED
         return stream->outcome;
     assert(stream->state == STREAM_CALLED);
     int outcome = write_message(stream, bytes_of(NULL, 0), bytes_of(NULL, 0));
     if (outcome)
         return fail(stream, outcome);
-    name_connection(stream);
+    save_hash(stream);
     move(stream, STREAM_ACCEPTED);
     return 0;
 }
@@ -341,14 +341,14 @@ const char *stream_outcome_text(int outcome)
 {
     static const char *const TEXTS[] = {
         [0] = "ok",
-        [STREAM_BAD_LENGTH] = "a message of a length that does not fit here",
-        [STREAM_OTHER_VERSION] = "the peer speaks a version this build does not",
-        [STREAM_UNKNOWN_PURPOSE] = "the peer asks for something unknown",
-        [STREAM_FORGED] = "a message does not open: another fleet, or changed on the way",
-        [STREAM_OUT_OF_TURN] = "the peer spoke out of turn",
+        [STREAM_BAD_LENGTH] = "invalid message length",
+        [STREAM_OTHER_VERSION] = "the peer uses an unsupported protocol version",
+        [STREAM_UNKNOWN_PURPOSE] = "the peer requested an unknown connection type",
+        [STREAM_FORGED] = "cannot decrypt a message: another fleet, or modified in transit",
+        [STREAM_OUT_OF_TURN] = "unexpected message during the handshake",
         [STREAM_EXHAUSTED] = "too many frames on one connection",
         [STREAM_NOT_OPEN] = "the connection is not open",
-        [STREAM_TOO_LARGE] = "more than a frame holds",
+        [STREAM_TOO_LARGE] = "the message is too large for a frame",
     };
     return TEXT_AT(TEXTS, outcome, "unknown");
 }

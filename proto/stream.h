@@ -1,20 +1,19 @@
-// stream.h - an encrypted connection over a byte stream, as a machine that touches no socket.
+// stream.h - an encrypted, framed connection over a byte stream (TCP), as a state machine without I/O.
 //
-// The shell feeds what it read (stream_receive), asks what it means (stream_next until false) and
-// writes what is in stream_output. Bytes may come in any pieces.
+// The caller passes received bytes, in any pieces, to stream_receive, calls stream_next until it returns
+// false, and writes out stream_output.
 //
-// On the wire everything is: length u32 | that many bytes. Little endian.
+// Every message is a little-endian length u32 followed by that many bytes:
 //   message 1   version u8 | one-time key 32 | {purpose u8, tag 8, zeroes} 47 + 16
 //   message 2   one-time key 32 | identity 32 + 16 | tag 16                  no payload
 //   message 3   identity 32 + 16 | payload 0..STREAM_PAYLOAD_OF_CONFIRM_MAX + 16
 //   frames      encrypted {type u8, payload 0..LIMIT_STREAM_FRAME_SIZE_MAX} + 16
-// The handshake is proto/noise.h with the prologue "katydid/1 stream" | fleet id 32 and a shared key made of
-// the fleet id, which members and tokens know: a stranger gets no answer, and learns nobody's identity.
-// Messages 1 and 2 have one size, so nobody gets more than it sent. Each length has its bounds, which depend
-// on whose turn it is and are checked before memory is taken. Departure from Noise: a frame with the largest
-// payload is a few bytes over the 65,535 that the specification allows.
+// The handshake is Noise (proto/noise.h) with the prologue "katydid/1 stream" | fleet id 32. Its pre-shared
+// key is derived from the fleet id, so outsiders get no reply and learn no identities. Messages 1 and 2 have
+// the same size, which prevents amplification. Lengths are checked against the limits of the current state
+// before allocating. Unlike in Noise, the largest frame is a few bytes over 65,535.
 //
-// Moves (a caller's function above, what arrives below):
+// Transitions (function calls above the arrows, received messages below):
 //
 //                                             stream_confirm
 //   initiator:  CALLING ---------> ANSWERED ------------------.
@@ -23,10 +22,10 @@
 //                          stream_accept                      ^
 //   responder:  LISTENING ---------> CALLED -----> ACCEPTED --'
 //                         message 1                        message 3
-//   from everywhere: BROKEN, by a message that does not fit or open. There is no way back.
+//   any state:  BROKEN, permanently, after an invalid message
 //
-// A frame opens only in order and once, so nothing can be dropped, repeated or swapped inside a
-// connection; that the end was cut off is for the messages themselves to notice.
+// Frames decrypt only once and in order, so they cannot be dropped, replayed or reordered. Detecting a
+// truncated connection is left to the higher layer.
 #ifndef PROTO_STREAM_H
 #define PROTO_STREAM_H
 
@@ -40,8 +39,8 @@ enum {
 };
 
 enum stream_purpose {
-    STREAM_JOIN = 1, // a machine with a token; the tag says which invite
-    STREAM_PEER = 2, // a member of the fleet; the tag is zero
+    STREAM_JOIN = 1, // a joining node; the tag identifies its invite
+    STREAM_PEER = 2, // a fleet member; the tag is zero
 };
 
 enum stream_state {
@@ -56,83 +55,82 @@ enum stream_state {
 };
 
 enum {
-    STREAM_BAD_LENGTH = 1,  // a length outside the bounds of what is awaited
-    STREAM_OTHER_VERSION,   // message 1 of a version this build does not speak
-    STREAM_UNKNOWN_PURPOSE, // neither join nor peer
-    STREAM_FORGED,          // does not open: another fleet, or changed on the way
-    STREAM_OUT_OF_TURN,     // the peer spoke before it was answered
-    STREAM_EXHAUSTED,       // 2^64 - 1 frames
-    STREAM_NOT_OPEN,        // sending before or after (ours; the stream stays as it is)
-    STREAM_TOO_LARGE,       // sending more than a frame holds (ours; the stream stays as it is)
+    STREAM_BAD_LENGTH = 1,  // the length is invalid for the expected message
+    STREAM_OTHER_VERSION,   // message 1 has an unsupported version
+    STREAM_UNKNOWN_PURPOSE, // the purpose is neither STREAM_JOIN nor STREAM_PEER
+    STREAM_FORGED,          // decryption failed: another fleet, or modified in transit
+    STREAM_OUT_OF_TURN,     // the peer sent data when it was not its turn
+    STREAM_EXHAUSTED,       // the 64-bit frame counter is exhausted
+    STREAM_NOT_OPEN,        // local error: the stream is not open; its state is unchanged
+    STREAM_TOO_LARGE,       // local error: the payload is too large; the state is unchanged
 };
 
 struct stream_options {
     bool initiator;
-    enum stream_purpose purpose;  // of an initiator; a responder learns it
-    uint8_t tag[STREAM_TAG_SIZE]; // of an initiator, zero for STREAM_PEER
+    enum stream_purpose purpose;  // set by the initiator; the responder reads it from message 1
+    uint8_t tag[STREAM_TAG_SIZE]; // set by the initiator; zero for STREAM_PEER
     struct fleet_id fleet;
     struct dh_secret identity; // the node's datagram key
-    struct dh_secret one_time; // random, for this stream only
+    struct dh_secret one_time; // random ephemeral key, for this stream only
 };
 
 struct stream {
     enum stream_state state;
-    int outcome;           // why it is BROKEN
-    bool outcome_reported; // by stream_next
+    int outcome;           // the error that made the stream BROKEN
+    bool outcome_reported; // stream_next has already returned STREAM_EVENT_BROKEN
     struct stream_options options;
     struct noise_handshake handshake;
     struct noise_cipher send, receive;
-    struct public_key remote; // when OPEN
+    struct public_key remote; // the peer's identity, once OPEN
     uint8_t hash[NOISE_HASH_SIZE];
-    struct buffer input; // received, from `consumed` on not yet understood
+    struct buffer input; // received bytes; those from `consumed` on are not parsed yet
     size_t consumed;
-    struct buffer payload; // of handshake messages
+    struct buffer payload; // payload of the last handshake message
     struct buffer output;
 };
 
 enum stream_event_kind {
-    STREAM_EVENT_CALLED,   // responder: look at purpose and tag, then stream_accept or stream_deinit
-    STREAM_EVENT_ANSWERED, // initiator: look at `remote`, then stream_confirm or stream_deinit
-    STREAM_EVENT_OPEN,     // responder: look at `remote`; `payload` is that of message 3
-    STREAM_EVENT_FRAME,    // `type`, `payload`
-    STREAM_EVENT_BROKEN,   // `outcome`; the last event
+    STREAM_EVENT_CALLED,   // responder: check `purpose` and `tag`, then stream_accept or stream_deinit
+    STREAM_EVENT_ANSWERED, // initiator: check `remote`, then stream_confirm or stream_deinit
+    STREAM_EVENT_OPEN,     // responder: check `remote`; `payload` is from message 3
+    STREAM_EVENT_FRAME,    // a frame arrived; see `type` and `payload`
+    STREAM_EVENT_BROKEN,   // the stream failed with `outcome`; no events follow
 };
 
 struct stream_event {
     enum stream_event_kind kind;
     enum stream_purpose purpose;
     uint8_t tag[STREAM_TAG_SIZE];
-    struct public_key remote; // the peer's identity, proven
+    struct public_key remote; // the peer's authenticated identity
     uint8_t type;
     struct bytes payload; // valid until the next call with this stream
     int outcome;
 };
 
-// An initiator's message 1 is in the output at once.
+// Initializes a stream. For an initiator, this also puts message 1 in the output.
 void stream_init(struct stream *stream, const struct stream_options *options);
-void stream_deinit(struct stream *stream); // erases keys; safe on a zeroed one
+void stream_deinit(struct stream *stream); // erases the keys; safe on a zeroed struct
 
-// Takes what came from the socket. Call stream_next until it is false after each: what one call
-// brought is kept until then.
+// Buffers bytes read from the socket. Afterwards, call stream_next until it returns false.
 void stream_receive(struct stream *stream, struct bytes bytes);
 bool stream_next(struct stream *stream, struct stream_event *ret_event);
 
-// Responder, after STREAM_EVENT_CALLED: answers with message 2. 0 or the reason it is BROKEN, now or since
-// then: the caller may take its time.
+// Sends message 2, after STREAM_EVENT_CALLED on the responder. May be called later. Returns 0 or the error
+// that broke the stream.
 int stream_accept(struct stream *stream) WARN_UNUSED;
-// Initiator, after STREAM_EVENT_ANSWERED: proves who we are with message 3, which carries `payload`.
-// 0 (frames may be sent), STREAM_TOO_LARGE, or the reason it is BROKEN.
+// Sends message 3 with our identity and `payload`, after STREAM_EVENT_ANSWERED on the initiator. Returns 0
+// (the stream is open), STREAM_TOO_LARGE or the error that broke the stream.
 int stream_confirm(struct stream *stream, struct bytes payload) WARN_UNUSED;
 
-// Appends a frame to the output. 0, STREAM_NOT_OPEN, STREAM_TOO_LARGE or STREAM_EXHAUSTED.
+// Appends a frame to the output. Returns 0, STREAM_NOT_OPEN, STREAM_TOO_LARGE or STREAM_EXHAUSTED.
 int stream_send(struct stream *stream, uint8_t type, struct bytes payload) WARN_UNUSED;
 
-// What is to be written. The caller drops what it has written from the front, or moves the whole
-// buffer out and leaves a zeroed one.
+// Returns the buffer of bytes to write. The caller drops written bytes from its front, or takes it and leaves
+// a zeroed one.
 struct buffer *stream_output(struct stream *stream);
 
-// The name of this connection, the same on both sides and on no other: a hash of all up to message 2, zeroes
-// before. Signing it ties a signature to this connection.
+// Returns the handshake hash as of message 2 (zeros before), which identifies this connection on both sides.
+// Sign it for channel binding.
 struct bytes stream_hash(const struct stream *stream);
 
 const char *stream_outcome_text(int outcome);

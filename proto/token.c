@@ -13,7 +13,7 @@ enum {
 
 static const char alphabet[] = "0123456789abcdefghjkmnpqrstvwxyz";
 
-// Its first CHECKSUM_SIZE bytes count.
+// Returns the hash whose first CHECKSUM_SIZE bytes are the checksum.
 static struct hash checksum_of(struct bytes data)
 {
     return hash_tagged("katydid-token-1", data);
@@ -24,7 +24,7 @@ static struct hash checksum_of(struct bytes data)
 static void base32_encode(struct bytes data, struct buffer *out)
 {
     uint32_t bits = 0;
-    unsigned count = 0; // of the low bits of `bits` not written yet
+    unsigned count = 0; // number of low bits of `bits` not yet written
     for (size_t i = 0; i < data.size; i++) {
         bits = bits << 8 | data.data[i];
         for (count += 8; count >= 5; count -= 5)
@@ -39,7 +39,7 @@ static bool is_space(uint8_t character)
     return character == ' ' || character == '\t' || character == '\r' || character == '\n';
 }
 
-// 0..31, or -1.
+// Returns the value (0-31) of a base32 character, or -1.
 static int value_of(uint8_t character)
 {
     uint8_t lower = character >= 'A' && character <= 'Z' ? (uint8_t)(character + 32) : character;
@@ -54,8 +54,8 @@ static int value_of(uint8_t character)
 struct decoded {
     uint8_t data[SIZE_MAX_OF_ALL];
     size_t size;
-    uint8_t rest;        // what the last character said beyond the last byte
-    unsigned rest_count; // bits; 5 and more: that character was one too many
+    uint8_t rest;        // leftover bits after the last complete byte
+    unsigned rest_count; // number of leftover bits; 5 or more means an extra character
 };
 
 static int base32_decode(struct bytes text, struct decoded *decoded, size_t *ret_position)
@@ -123,7 +123,7 @@ static bool read_address(struct reader *reader, struct address *ret_address)
 
 enum shape { SHAPE_RIGHT, SHAPE_SHORT, SHAPE_LONG, SHAPE_WRONG };
 
-// Reads what stands before the checksum of a token of this version, whether or not the checksum holds.
+// Parses the fields before the checksum, without verifying the checksum.
 static enum shape read_contents(struct bytes data, struct token *token)
 {
     struct reader reader = reader_of(data);
@@ -144,7 +144,7 @@ static enum shape read_contents(struct bytes data, struct token *token)
     return reader.rest.size ? SHAPE_LONG : SHAPE_RIGHT;
 }
 
-// What most likely happened to a token whose checksum does not hold.
+// Returns the most likely cause of a checksum mismatch.
 static int guess_damage(uint8_t version, enum shape shape)
 {
     if (version == TOKEN_VERSION && shape == SHAPE_SHORT)
@@ -168,8 +168,8 @@ static int read_token(struct bytes data, struct token *token)
     return shape == SHAPE_RIGHT ? 0 : TOKEN_MALFORMED;
 }
 
-// There is one text for each token: what decodes to it with something to spare was changed.
-static int judge_rest(const struct decoded *decoded)
+// Rejects extra characters and non-zero leftover bits, so that each token has only one encoding.
+static int check_leftover(const struct decoded *decoded)
 {
     if (decoded->rest_count >= 5)
         return TOKEN_TOO_LONG;
@@ -184,7 +184,7 @@ int token_decode(struct bytes text, struct token *ret_token, size_t *ret_positio
     if (outcome == 0)
         outcome = read_token(bytes_of(decoded.data, decoded.size), &token);
     if (outcome == 0)
-        outcome = judge_rest(&decoded);
+        outcome = check_leftover(&decoded);
     if (outcome == 0)
         *ret_token = token;
     sodium_memzero(&decoded, sizeof decoded);
@@ -197,13 +197,13 @@ const char *token_outcome_text(int outcome)
     static const char *const TEXTS[] = {
         [0] = "ok",
         [TOKEN_EMPTY] = "there is no token in the input",
-        [TOKEN_BAD_CHARACTER] = "the token has a character that no token has",
-        [TOKEN_CUT_SHORT] = "the token is cut short: its end is missing",
-        [TOKEN_TOO_LONG] = "the token is too long: something was pasted with it",
-        [TOKEN_BAD_CHECKSUM] = "the token is mistyped: its checksum does not hold",
+        [TOKEN_BAD_CHARACTER] = "the token contains an invalid character",
+        [TOKEN_CUT_SHORT] = "the token is truncated: its end is missing",
+        [TOKEN_TOO_LONG] = "the token is too long: extra text was pasted with it",
+        [TOKEN_BAD_CHECKSUM] = "the token is mistyped: its checksum does not match",
         [TOKEN_OTHER_VERSION] =
             "the token was made by another version of katydid: use the same on both machines",
-        [TOKEN_MALFORMED] = "the token is whole but makes no sense: ask for a new one",
+        [TOKEN_MALFORMED] = "the token's contents are invalid: ask for a new one",
     };
     return TEXT_AT(TEXTS, outcome, "unknown");
 }

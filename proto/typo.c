@@ -24,10 +24,10 @@ size_t typo_distance(const char *a, const char *b)
     for (size_t i = 1; i <= rows; i++) {
         for (size_t j = 1; j <= columns; j++) {
             size_t change = cost[i - 1][j - 1] + !is_same(a[i - 1], b[j - 1]);
-            size_t least = MIN_OF(change, MIN_OF(cost[i - 1][j], cost[i][j - 1]) + 1);
+            size_t min = MIN_OF(change, MIN_OF(cost[i - 1][j], cost[i][j - 1]) + 1);
             if (i > 1 && j > 1 && is_same(a[i - 1], b[j - 2]) && is_same(a[i - 2], b[j - 1]))
-                least = MIN_OF(least, cost[i - 2][j - 2] + 1);
-            cost[i][j] = least;
+                min = MIN_OF(min, cost[i - 2][j - 2] + 1);
+            cost[i][j] = min;
         }
     }
     return cost[rows][columns];
@@ -35,8 +35,8 @@ size_t typo_distance(const char *a, const char *b)
 
 void typo_offer(struct typo *typo, const char *word)
 {
-    size_t most = MAX_OF(strlen(typo->typed) / 3, (size_t)1), distance = typo_distance(typo->typed, word);
-    if (distance > most || (typo->meant[0] && distance >= typo->distance))
+    size_t max = MAX_OF(strlen(typo->typed) / 3, (size_t)1), distance = typo_distance(typo->typed, word);
+    if (distance > max || (typo->meant[0] && distance >= typo->distance))
         return;
     typo->distance = distance;
     snprintf(typo->meant, sizeof typo->meant, "%s", word);

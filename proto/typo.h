@@ -1,32 +1,33 @@
-// typo.h - "did you mean": of the words that are offered, the one closest to a mistyped one.
+// typo.h - "did you mean" suggestions: finds the candidate closest to a mistyped word.
 //
-// Source: the optimal string alignment distance (Damerau 1964, without moves of a moved letter):
-// insert, delete, replace or swap two neighbours costs one each. Capitals count as small letters.
+// Uses the optimal string alignment distance (restricted Damerau-Levenshtein; Damerau 1964): an insertion,
+// deletion, substitution or swap of adjacent letters costs one. Case is ignored.
 #ifndef PROTO_TYPO_H
 #define PROTO_TYPO_H
 
 #include <stddef.h>
 
 enum {
-    TYPO_WORD_SIZE_MAX = 40, // longer words have no neighbour
+    TYPO_WORD_SIZE_MAX = 40, // longer words get no suggestion
     TYPO_HINT_ROOM = 96,
 };
 
-struct typo {                           // zeroes, but for `typed`
+struct typo {                           // set `typed` and zero the other fields
     const char *typed;                  // borrowed
-    char meant[TYPO_WORD_SIZE_MAX + 1]; // "": none is near
-    size_t distance;                    // of that
+    char meant[TYPO_WORD_SIZE_MAX + 1]; // best candidate so far, or "" if none is close enough
+    size_t distance;                    // edit distance of `meant`
 };
 
 struct typo_hint {
     char text[TYPO_HINT_ROOM];
 };
 
-// How many single changes lie between two words; SIZE_MAX when one is too long to compare.
+// Returns the edit distance between two words, or SIZE_MAX if one is too long.
 size_t typo_distance(const char *a, const char *b);
-// Near is what lies at most a third of the typed word away. Of equals the first stays.
+// Considers a candidate. It must be within a third of the typed word's length (at least 1); on a tie the
+// first one wins.
 void typo_offer(struct typo *typo, const char *word);
-// "did you mean backup?", or `otherwise` where none is near.
+// Returns a hint such as "did you mean backup?", or `otherwise` if no candidate is close.
 struct typo_hint typo_hint(const struct typo *typo, const char *otherwise);
 
 #endif

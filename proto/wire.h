@@ -1,8 +1,8 @@
-// wire.h - a fixed layout that is said once: the same function reads a struct and writes it.
+// wire.h - bidirectional serialization of fixed layouts: one function both reads and writes a struct.
 //
-// A layout is a function that names the members in their order. With a `reader` it fills them in, with `out`
-// it appends them, and then changes nothing. Little endian. Like a reader (proto/bytes.h) a wire that meets
-// too few bytes, or something out of bounds, remembers it: wire_is_done tells at the end.
+// A layout function lists the struct's members in order. When reading it fills them in; when writing it
+// appends them to `out`. Integers are little endian. As with a reader (proto/bytes.h), errors are sticky, so
+// check wire_is_done once at the end.
 #ifndef PROTO_WIRE_H
 #define PROTO_WIRE_H
 
@@ -11,26 +11,28 @@
 #include "proto/bytes.h"
 
 struct wire {
-    struct reader reader; // of what is read
-    struct buffer *out;   // borrowed; NULL: it is read
+    struct reader reader; // the input, when reading
+    struct buffer *out;   // borrowed; the output, or NULL when reading
     bool failed;
 };
 
 struct wire wire_reading(struct bytes input);
 struct wire wire_writing(struct buffer *out);
-bool wire_is_done(const struct wire *wire);  // of what is read: all of it, nothing missing, nothing refused
+bool wire_is_done(const struct wire *wire);  // true if all input was read and every check passed
 bool wire_is_valid(const struct wire *wire); // like wire_is_done, but unread trailing bytes are allowed
 
-void wire_check(struct wire *wire, bool holds); // of what is read
-// An unsigned or signed integer or an enumeration, which takes `size` bytes on the wire.
+void wire_check(struct wire *wire, bool holds); // when reading, records an error unless `holds`
+// Reads or writes an integer or enum member as `size` bytes.
 #define WIRE_NUMBER(wire, member, size) wire_number(wire, &(member), sizeof(member), size)
 void wire_number(struct wire *wire, void *member, size_t member_size, size_t size);
 void wire_bool(struct wire *wire, bool *member);
 #define WIRE_BYTES(wire, array) wire_bytes(wire, array, sizeof(array))
 void wire_bytes(struct wire *wire, void *member, size_t size);
-void wire_rest(struct wire *wire, struct bytes *member); // all that follows; a view into the input
+// The remaining bytes; when reading, a slice of the input
+void wire_rest(struct wire *wire, struct bytes *member);
 
-// Integers of 1, 2, 4 or 8 bytes, wherever they lie. Inline: a record has dozens.
+// Loads an integer of 1, 2, 4 or 8 bytes from a possibly unaligned address. Inline because a record has
+// dozens.
 static inline uint64_t wire_load(const void *from, size_t size, bool is_signed)
 {
     uint8_t u8;

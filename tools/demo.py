@@ -1,7 +1,6 @@
-"""What tools/demo shows: a fleet of three, its schedule, the death and the return of a node.
+"""Starts a fleet of three nodes, schedules jobs, kills a node and brings it back.
 
-Every step is checked with --json before it is told; what was not seen fails the demo.
-"""
+Each step is verified through --json output before it is reported. The demo fails if a check fails."""
 import argparse
 import datetime
 import json
@@ -23,7 +22,7 @@ class Failed(Exception):
 
 
 def scaled(text, speed):
-    """The example with periods and sleeps `speed` times shorter, but no period under a second."""
+    """Returns the example job file with intervals and sleeps divided by `speed`. Intervals stay at least 1 s."""
     def period(match):
         unit = {"s": 1, "m": 60, "h": 3600}[match.group(2)]
         return f"every: {max(1, round(int(match.group(1)) * unit / speed))}s"
@@ -33,11 +32,11 @@ def scaled(text, speed):
 
 def speed_of(text):
     if not re.fullmatch(r"\d+(\.\d+)?", text) or not 1 <= float(text) <= 60:
-        raise argparse.ArgumentTypeError(f"{text}: write a number from 1 to 60")
+        raise argparse.ArgumentTypeError(f"{text}: expected a number from 1 to 60")
     return float(text)
 
 
-def when(text):
+def parse_time(text):
     return datetime.datetime.fromisoformat(text.replace("Z", "+00:00"))
 
 
@@ -53,7 +52,7 @@ class Demo:
         block = 1 + os.getpid() % 250
         self.address = {name: f"127.{block}.77.{i + 1}:5289" for i, name in enumerate(NAMES)}
 
-    # ---- doing ----
+    # ---- running agents and commands ----
 
     def directory(self, name):
         return os.path.join(self.folder, name)
@@ -65,7 +64,7 @@ class Demo:
             raise Failed(f"katydid {' '.join(arguments)} on {name}: exit {answer.returncode}\n{answer.stderr}")
         return answer
 
-    def ask(self, name, *arguments):
+    def query(self, name, *arguments):
         return json.loads(self.katydid(name, "--json", *arguments).stdout or "null")
 
     def start(self, name):
@@ -74,16 +73,16 @@ class Demo:
             [self.options.binary, "--dir", self.directory(name), "agent", "--listen", self.address[name]],
             stdin=subprocess.DEVNULL, stdout=log, stderr=log, env=self.environment, start_new_session=True)
         log.close()
-        self.until(lambda: self.katydid(name, "status", check=False).returncode in (0, 1), 20, f"{name} answers")
+        self.wait_until(lambda: self.katydid(name, "status", check=False).returncode in (0, 1), 20, f"{name} answers")
 
-    def until(self, condition, seconds, what):
+    def wait_until(self, condition, seconds, what):
         deadline = time.monotonic() + seconds
         while True:
             value = condition()
             if value:
                 return value
             if time.monotonic() > deadline:
-                raise Failed(f"not seen within {seconds} s: {what}")
+                raise Failed(f"timed out after {seconds} s waiting for: {what}")
             time.sleep(0.1)
 
     def close(self):
@@ -100,45 +99,45 @@ class Demo:
         else:
             print(f"the nodes' directories are in {self.folder}")
 
-    # ---- telling ----
+    # ---- output ----
 
     def step(self, text):
         self.number += 1
         print(f"\n{self.number}. {text}", flush=True)
 
-    def say(self, text):
+    def print_indented(self, text):
         for line in text.rstrip().splitlines():
             print(f"   {line}", flush=True)
 
-    # ---- the steps ----
+    # ---- demo steps ----
 
     def make_fleet(self):
-        self.step("Three machines become one fleet")
+        self.step("Create a fleet of three nodes")
         self.katydid("anna", "init", "--name", "anna")
         self.start("anna")
         for name in NAMES[1:]:
             token = self.katydid("anna", "invite").stdout
             self.katydid(name, "join", "-", "--name", name, stdin=token)
             self.start(name)
-        begun = time.monotonic()
-        self.until(lambda: all(self.alive(name) == sorted(NAMES) for name in NAMES), 15, "all three see all three")
-        self.say(self.katydid("cleo", "members").stdout)
-        self.say(f"all three see each other {time.monotonic() - begun:.1f} s after the last one started")
+        started = time.monotonic()
+        self.wait_until(lambda: all(self.alive(name) == sorted(NAMES) for name in NAMES), 15, "every node sees the other two")
+        self.print_indented(self.katydid("cleo", "members").stdout)
+        self.print_indented(f"all three nodes found each other {time.monotonic() - started:.1f} s after the last one started")
 
     def alive(self, name):
-        return sorted(row["name"] for row in self.ask(name, "members")["items"] if row["state"] == "alive")
+        return sorted(row["name"] for row in self.query(name, "members")["items"] if row["state"] == "alive")
 
     def apply(self):
-        self.step("One schedule, signed once, known everywhere")
+        self.step("Apply a job file on one node; it is signed and replicated to the others")
         path = os.path.join(self.folder, "first.yaml")
         with open(EXAMPLE, encoding="utf-8") as source, open(path, "w", encoding="utf-8") as target:
             target.write(scaled(source.read(), self.options.speed))
         user = subprocess.run(["id", "-un"], capture_output=True, text=True, check=True).stdout.strip()
-        self.say(self.katydid("anna", "apply", path, "--user", user).stdout)
-        self.jobs = self.until(lambda: self.known_everywhere(), 15, "every node knows every job")
+        self.print_indented(self.katydid("anna", "apply", path, "--user", user).stdout)
+        self.jobs = self.wait_until(lambda: self.known_everywhere(), 15, "every node knows every job")
 
     def jobs_of(self, name):
-        return self.ask(name, "jobs")
+        return self.query(name, "jobs")
 
     def known_everywhere(self):
         lists = [self.jobs_of(name) for name in NAMES]
@@ -146,22 +145,22 @@ class Demo:
         return lists[0] if len(lists[0]) == 6 and owners[0] == owners[1] == owners[2] else None
 
     def owners(self):
-        self.step("Who sees to what: computed by each node for itself, the same everywhere")
-        self.say(self.katydid("bert", "jobs").stdout)
+        self.step("Each job has an owner, which every node computes independently")
+        self.print_indented(self.katydid("bert", "jobs").stdout)
 
     def outcomes(self):
-        self.step("Every due time has an outcome")
-        self.until(lambda: len(self.ended("anna", "task-1")) >= 3 and self.ended("anna", "backup-etc") and
+        self.step("The jobs run, and every result is recorded")
+        self.wait_until(lambda: len(self.ended("anna", "task-1")) >= 3 and self.ended("anna", "backup-etc") and
                    len({row["node"] for row in self.ended("anna", "disk-space")}) == 3, 60,
                    "runs of task-1, backup-etc, and of disk-space on every node")
-        self.say(self.katydid("anna", "runs", "--limit", "8").stdout)
+        self.print_indented(self.katydid("anna", "runs", "--limit", "8").stdout)
         backup = self.ended("anna", "backup-etc")[0]
         if backup["outcome"] != "ok":
-            raise Failed(f"the backup ended {backup['outcome']}: {backup['reason']}")
-        self.say(f"the backup says: {self.katydid('bert', 'logs', 'backup-etc').stdout.strip()}")
+            raise Failed(f"the backup's outcome is {backup['outcome']}: {backup['reason']}")
+        self.print_indented(f"output of the backup job: {self.katydid('bert', 'logs', 'backup-etc').stdout.strip()}")
 
     def runs(self, name, job, *options):
-        return self.ask(name, "runs", job, "--limit", "500", *options)["items"]
+        return self.query(name, "runs", job, "--limit", "500", *options)["items"]
 
     def ended(self, name, job):
         return [row for row in self.runs(name, job) if row["outcome"]]
@@ -170,18 +169,18 @@ class Demo:
         self.victim = next(row["owner"] for row in self.jobs_of("anna")
                            if row["name"].endswith("task-1"))
         self.survivor = next(name for name in NAMES if name != self.victim)
-        mine = self.until(lambda: [row for row in self.ended(self.victim, "task-1") if row["node"] == self.victim],
+        own_runs = self.wait_until(lambda: [row for row in self.ended(self.victim, "task-1") if row["node"] == self.victim],
                           30, f"{self.victim} has run task-1")
-        self.last_run = mine[0]["run"]
-        self.step(f"{self.victim} owns task-1 and is killed with kill -9, and its directory is moved away")
+        self.last_run = own_runs[0]["run"]
+        self.step(f"Kill {self.victim}, the owner of task-1, with kill -9 and move its directory away")
         self.killed = datetime.datetime.now(datetime.timezone.utc)
         self.kill(self.victim)
         os.rename(self.directory(self.victim), self.directory(self.victim) + ".away")
-        row = self.until(self.first_by_successor, 30, "a run of task-1 started by the successor")
-        late = (when(row["started"]) - self.killed).total_seconds()
-        self.say(f"{row['node']} took task-1 over and started the run due {row['due']} "
+        row = self.wait_until(self.first_by_successor, 30, "a run of task-1 started by the successor")
+        late = (parse_time(row["started"]) - self.killed).total_seconds()
+        self.print_indented(f"{row['node']} took over task-1 and started the run due {row['due']} "
                  f"{late:.1f} s after the kill")
-        self.say(self.katydid(self.survivor, "runs", "task-1", "--limit", "5").stdout)
+        self.print_indented(self.katydid(self.survivor, "runs", "task-1", "--limit", "5").stdout)
 
     def kill(self, name):
         agent = self.agents.pop(name)
@@ -197,47 +196,47 @@ class Demo:
 
     def first_by_successor(self):
         rows = [row for row in self.runs(self.survivor, "task-1")
-                if row["node"] != self.victim and row["started"] and when(row["started"]) > self.killed]
+                if row["node"] != self.victim and row["started"] and parse_time(row["started"]) > self.killed]
         return min(rows, key=lambda row: row["started"]) if rows else None
 
     def read_log(self):
-        self.step(f"The last log of {self.victim}, read from {self.survivor}")
+        self.step(f"The output of {self.victim}'s last run is still available on {self.survivor}")
         log = self.katydid(self.survivor, "logs", self.last_run).stdout
         if f"on {self.victim}" not in log:
             raise Failed(f"the log of {self.last_run} is not what {self.victim} wrote: {log!r}")
-        self.say(log)
+        self.print_indented(log)
 
-    def come_back(self):
-        self.step(f"{self.victim} comes back and gets task-1 again")
+    def restart_owner(self):
+        self.step(f"Restart {self.victim}; it takes task-1 back")
         os.rename(self.directory(self.victim) + ".away", self.directory(self.victim))
         back = datetime.datetime.now(datetime.timezone.utc)
         self.start(self.victim)
-        row = self.until(lambda: self.first_after(back), 40, f"a run of task-1 on {self.victim} again")
-        self.say(f"{self.victim} ran the due time {row['due']}, "
-                 f"{(when(row['started']) - back).total_seconds():.1f} s after it was started")
-        self.say(self.katydid(self.survivor, "why", "task-1", row["due"], "--all").stdout)
+        row = self.wait_until(lambda: self.first_after(back), 40, f"a run of task-1 on {self.victim} again")
+        self.print_indented(f"{self.victim} started the run due {row['due']}, "
+                 f"{(parse_time(row['started']) - back).total_seconds():.1f} s after its restart")
+        self.print_indented(self.katydid(self.survivor, "why", "task-1", row["due"], "--all").stdout)
 
     def first_after(self, instant):
         rows = [row for row in self.ended(self.survivor, "task-1")
-                if row["node"] == self.victim and row["started"] and when(row["started"]) > instant]
+                if row["node"] == self.victim and row["started"] and parse_time(row["started"]) > instant]
         return min(rows, key=lambda row: row["started"]) if rows else None
 
-    def nothing_doubled(self):
-        self.step("Nothing ran twice, nothing was left out")
-        doubled = [row for row in self.runs(self.survivor, "task-1", "--duplicates")]
-        if doubled:
-            raise Failed(f"ran twice: {doubled}")
+    def check_no_duplicates(self):
+        self.step("Check that no run was duplicated or lost")
+        duplicates = [row for row in self.runs(self.survivor, "task-1", "--duplicates")]
+        if duplicates:
+            raise Failed(f"duplicate runs: {duplicates}")
         rows = sorted(self.runs(self.survivor, "task-1"), key=lambda row: row["due"])
         rows = [row for row in rows if row["outcome"]]
         period = max(1, round(60 / self.options.speed))
         dues = []
         for row in rows:
-            dues += [when(row["due"]) + datetime.timedelta(seconds=period * i) for i in range(row.get("count") or 1)]
+            dues += [parse_time(row["due"]) + datetime.timedelta(seconds=period * i) for i in range(row.get("count") or 1)]
         dues.sort()
         gaps = [b - a for a, b in zip(dues, dues[1:]) if (b - a).total_seconds() != period]
         if gaps:
             raise Failed(f"due times without an outcome: {gaps}")
-        self.say(f"{len(dues)} due times of task-1 in a row, each with exactly one outcome: " +
+        self.print_indented(f"{len(dues)} consecutive due times of task-1, each with exactly one outcome: " +
                  ", ".join(f"{count} {outcome}" for outcome, count in sorted(self.count(rows).items())))
 
     @staticmethod
@@ -247,35 +246,35 @@ class Demo:
             counts[row["outcome"]] = counts.get(row["outcome"], 0) + (row.get("count") or 1)
         return counts
 
-    def go_on(self):
-        self.step("It goes on until Ctrl-C")
+    def keep_running(self):
+        self.step("The fleet keeps running; press Ctrl-C to stop")
         while True:
             time.sleep(5)
-            self.say(self.katydid(self.survivor, "runs", "--limit", "4").stdout)
+            self.print_indented(self.katydid(self.survivor, "runs", "--limit", "4").stdout)
 
     def show(self):
-        begun = time.monotonic()
+        started = time.monotonic()
         for step in (self.make_fleet, self.apply, self.owners, self.outcomes, self.kill_owner, self.read_log,
-                     self.come_back, self.nothing_doubled):
+                     self.restart_owner, self.check_no_duplicates):
             step()
-        print(f"\nEvery step was seen, in {time.monotonic() - begun:.0f} s.", flush=True)
+        print(f"\nAll steps succeeded in {time.monotonic() - started:.0f} s.", flush=True)
         if not self.options.once:
-            self.go_on()
+            self.keep_running()
 
 
 def main():
     parser = argparse.ArgumentParser(prog="tools/demo", description=__doc__)
     parser.add_argument("--binary", required=True, help=argparse.SUPPRESS)
-    parser.add_argument("--once", action="store_true", help="end after the last step; exit 0 only if each was seen")
+    parser.add_argument("--once", action="store_true", help="stop after the last step; exit 0 only if all succeeded")
     parser.add_argument("--speed", type=speed_of, default=20, metavar="N",
-                        help="periods and durations N times shorter (default 20); cron lines stay as they are")
-    parser.add_argument("--keep", action="store_true", help="leave the nodes' directories behind")
+                        help="make intervals and durations N times shorter (default 20), except cron schedules")
+    parser.add_argument("--keep", action="store_true", help="keep the nodes' directories afterwards")
     demo = Demo(parser.parse_args())
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
     try:
         demo.show()
     except Failed as failure:
-        print(f"\nNot seen: {failure}", file=sys.stderr)
+        print(f"\nDemo failed: {failure}", file=sys.stderr)
         for name in NAMES:
             path = os.path.join(demo.folder, f"{name}.log")
             if os.path.exists(path):

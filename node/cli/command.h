@@ -24,9 +24,9 @@ enum command_status { // exit code of the process; see `katydid help exit-codes`
     } while (0)
 
 struct command_option {
-    const char *name;     // without the dashes
-    const char *argument; // "DUR"; NULL for a switch
-    const char *help;     // one line; the members below are optional
+    const char *name;     // option name without the leading dashes
+    const char *argument; // placeholder for the value, like "DUR", or NULL for a flag
+    const char *help;     // one line of help text; the fields below are optional
     const char *default_text;
     const char *alias;   // a second name; commands see only `name`
     const char *heading; // starts a new group of options in the help
@@ -38,12 +38,12 @@ struct command_line;
 struct command {
     const char *name;
     struct {
-        const char *usage; // as the usage line shows them, without options
+        const char *usage; // the arguments as shown in the usage line, without options
         size_t count_min, count_max;
     } arguments;
-    bool takes_rest; // words after `--` are the command's own
+    bool takes_rest; // true if the words after `--` go to command_line.rest
     const char *help;
-    const char *example; // without "katydid "
+    const char *example; // example command line without the leading "katydid "
     const struct command_option *options;
     size_t option_count;
     const struct command_option *(*more_options)(size_t index); // optional; returns NULL past the last
@@ -52,7 +52,7 @@ struct command {
 };
 
 struct command_table {
-    const struct command_group *const *groups; // command_group.h; in the order of `katydid help`
+    const struct command_group *const *groups; // see command_group.h; in the order of `katydid help`
     size_t group_count;
 };
 
@@ -70,14 +70,15 @@ const char *command_find_heading(const struct command_table *table, const struct
 
 // Returns the option at `index`, or NULL past the last. `command` may be NULL.
 const struct command_option *command_option_at(const struct command *command, size_t index);
-bool command_option_is_named(const struct command_option *option, struct bytes name); // by name or alias
+// Returns true if `name` is the option's name or alias.
+bool command_option_is_named(const struct command_option *option, struct bytes name);
 // Finds "--name" or "--name=value" among the options of `command` (may be NULL) and the global ones. Prefixes
 // are not accepted, because a new option could change what a prefix in a script means.
 const struct command_option *command_find_option(const struct command *command, const char *word);
 // Returns the help line with the default and the alias added. The caller frees it.
 char *command_option_describe(const struct command_option *option);
 
-// Holds only options: those that every command accepts, before or after its name.
+// A pseudo-command that holds the global options, which every command accepts before or after its name.
 extern const struct command command_global;
 
 #endif

@@ -11,20 +11,20 @@ enum {
     OPTION_COUNT_MAX = 128,
 };
 
-struct words { // of argv, read from the left
+struct words { // a cursor over argv
     const char *const *items;
     size_t count, at;
-    bool is_cut; // a `--` was read: what follows is no option
+    bool after_dashes; // true once `--` was read, which ends the options
 };
 
-static int refuse_command(const struct command_table *table, const char *name)
+static int fail_command(const struct command_table *table, const char *name)
 {
     const char *names[OPTION_COUNT_MAX];
     for (size_t i = 0; i < command_count(table); i++)
         names[i] = command_get(table, i)->name;
     if (strcmp(name, "stop") == 0)
-        return print_usage(
-            "unknown command `stop`; `pause` holds a job, `cancel` ends a run, `service remove` the agent");
+        return print_usage("unknown command `stop`; `pause` pauses a job, `cancel` ends a run, `service "
+                           "remove` stops the agent");
     const char *near = nearest_find(name, names, command_count(table));
     if (near)
         return print_usage("unknown command `%s`; did you mean `%s`?", name, near);
@@ -47,7 +47,7 @@ const char *command_line_nearest_option(const struct command *command, const cha
     return nearest_find(typed, names, count);
 }
 
-static int refuse_option(const struct command_line *line, const char *typed)
+static int fail_option(const struct command_line *line, const char *typed)
 {
     char bare[TYPO_WORD_SIZE_MAX + 1] = "";
     if (strncmp(typed, "--", 2) == 0)
@@ -56,7 +56,7 @@ static int refuse_option(const struct command_line *line, const char *typed)
     const char *name = line->command ? line->command->name : "";
     if (line->command && line->command->takes_rest &&
         line->argument_count > line->command->arguments.count_max)
-        return print_usage("unknown option `%s`; if it belongs to `%s`, put -- before that", typed,
+        return print_usage("unknown option `%s`; if it belongs to `%s`, put -- before that command", typed,
                            line->arguments[line->command->arguments.count_max]);
     if (near && strcmp(near, bare) == 0)
         return print_usage("`--%s` takes no value", near);
@@ -65,22 +65,22 @@ static int refuse_option(const struct command_line *line, const char *typed)
     return print_usage("unknown option `%s`; `katydid help%s%s` lists them", typed, *name ? " " : "", name);
 }
 
-static int take_value(struct command_line *line, const struct command_option *option, const char *text)
+static int add_value(struct command_line *line, const struct command_option *option, const char *text)
 {
     if (!option->is_repeatable && option->argument && command_line_find(line, option->name))
-        return print_usage("`--%s` is given twice; once is all it takes", option->name);
+        return print_usage("`--%s` is given twice, but may be used only once", option->name);
     line->values = base_resize(line->values, line->value_count + 1, sizeof *line->values);
     line->values[line->value_count++] = (struct command_value){option, text};
     return 0;
 }
 
-static void take_argument(struct command_line *line, const char *text)
+static void add_argument(struct command_line *line, const char *text)
 {
     line->arguments = base_resize(line->arguments, line->argument_count + 1, sizeof *line->arguments);
     line->arguments[line->argument_count++] = text;
 }
 
-// A value is the next word, whatever it begins with, or what stands behind `=`.
+// Parses one option. Its value is the text after `=`, or else the next word, even if that starts with a dash.
 static int parse_option(struct words *words, struct command_line *line)
 {
     const char *word = words->items[words->at++], *equals = strchr(word, '=');
@@ -90,29 +90,30 @@ static int parse_option(struct words *words, struct command_line *line)
         return 0;
     }
     if (!option || (equals && !option->argument))
-        return refuse_option(line, word);
+        return fail_option(line, word);
     if (!option->argument)
-        return take_value(line, option, "");
+        return add_value(line, option, "");
     if (equals)
-        return take_value(line, option, equals + 1);
+        return add_value(line, option, equals + 1);
     if (words->at == words->count)
         return print_usage("`--%s` needs a value: --%s %s", option->name, option->name, option->argument);
-    return take_value(line, option, words->items[words->at++]);
+    return add_value(line, option, words->items[words->at++]);
 }
 
-// Up to the command's name where none is known yet, else to the end. `-` alone is a word: standard input.
+// Parses options and arguments. Stops at `--`, or at the command name if no command is known yet. A lone `-`
+// is an argument (standard input).
 static int parse_words(struct words *words, struct command_line *line)
 {
-    while (words->at < words->count && !words->is_cut) {
+    while (words->at < words->count && !words->after_dashes) {
         const char *word = words->items[words->at];
         if (strcmp(word, "--") == 0) {
-            words->is_cut = true;
+            words->after_dashes = true;
             words->at++;
         } else if (word[0] == '-' && word[1]) {
             if (parse_option(words, line))
                 return COMMAND_USAGE;
         } else if (line->command) {
-            take_argument(line, word);
+            add_argument(line, word);
             words->at++;
         } else {
             return 0;
@@ -123,15 +124,15 @@ static int parse_words(struct words *words, struct command_line *line)
 
 static int parse_command(struct words *words, struct command_line *line)
 {
-    words->is_cut = false;
+    words->after_dashes = false;
     if (parse_words(words, line))
         return COMMAND_USAGE;
     line->rest = words->items + words->at;
     line->rest_count = words->count - words->at;
-    line->has_rest = words->is_cut;
+    line->has_rest = words->after_dashes;
     if (line->has_rest && !line->command->takes_rest) {
         for (size_t i = 0; i < line->rest_count; i++)
-            take_argument(line, line->rest[i]);
+            add_argument(line, line->rest[i]);
         line->rest_count = 0;
         line->has_rest = false;
     }
@@ -143,14 +144,14 @@ static int check_count(const struct command_line *line)
     const struct command *command = line->command;
     const char *gap = command->arguments.usage[0] ? " " : "";
     if (line->argument_count > command->arguments.count_max && command->takes_rest && !line->has_rest)
-        return print_usage("too many words from `%s` on; if that is the command, put -- before it",
+        return print_usage("unexpected argument `%s`; if that is the command to run, put -- before it",
                            line->arguments[command->arguments.count_max]);
     if (line->argument_count > command->arguments.count_max)
-        return print_usage("too many words from `%s` on; usage: katydid %s%s%s",
+        return print_usage("unexpected argument `%s`; usage: katydid %s%s%s",
                            line->arguments[command->arguments.count_max], command->name, gap,
                            command->arguments.usage);
     if (line->argument_count < command->arguments.count_min)
-        return print_usage("something is missing; usage: katydid %s%s%s", command->name, gap,
+        return print_usage("missing argument; usage: katydid %s%s%s", command->name, gap,
                            command->arguments.usage);
     return 0;
 }
@@ -160,7 +161,7 @@ int command_line_parse(const struct command_table *table, int argc, char **argv,
 {
     struct words words = {.items = (const char *const *)argv, .count = (size_t)argc, .at = 1};
     *ret_line = (struct command_line){.table = table};
-    if (argc == 2 && strcmp(argv[1], "--version") == 0) { // as every program has it
+    if (argc == 2 && strcmp(argv[1], "--version") == 0) { // the conventional alias of `version`
         ret_line->command = command_find(table, "version");
         return 0;
     }
@@ -174,7 +175,7 @@ int command_line_parse(const struct command_table *table, int argc, char **argv,
     const char *name = words.items[words.at++];
     ret_line->command = command_find(table, name);
     if (!ret_line->command)
-        return refuse_command(table, name);
+        return fail_command(table, name);
     if (parse_command(&words, ret_line))
         return COMMAND_USAGE;
     return ret_line->wants_help ? 0 : check_count(ret_line);
@@ -211,13 +212,13 @@ const char *command_line_argument(const struct command_line *line, size_t index)
     return index < line->argument_count ? line->arguments[index] : NULL;
 }
 
-bool command_line_parse_count(const char *text, uint32_t most, uint32_t *ret_count)
+bool command_line_parse_count(const char *text, uint32_t max, uint32_t *ret_count)
 {
     char *end;
     if (text[0] < '0' || text[0] > '9')
         return false;
     unsigned long value = strtoul(text, &end, 10);
-    if (*end || value == 0 || value > most)
+    if (*end || value == 0 || value > max)
         return false;
     *ret_count = (uint32_t)value;
     return true;

@@ -13,7 +13,7 @@ static const struct command_group *const GROUPS[] = {&command_fleet, &command_jo
                                                      &command_program};
 const struct command_table command_table = {GROUPS, COUNT_OF(GROUPS)};
 
-// A full disk or a closed pipe behind stdout must not look like success.
+// Flushes stdout and turns a write error, such as a full disk or a closed pipe, into a failure status.
 static int flush_output(int status)
 {
     if (fflush(stdout) == 0 && !ferror(stdout))
@@ -29,7 +29,7 @@ int command_main(int argc, char **argv)
     if (argc == 2 + WATCH_ARGUMENT_COUNT && strcmp(argv[1], WATCH_ARGUMENT) == 0)
         return watch_main((const char *const *)&argv[2]);
     if (sodium_init() < 0)
-        return print_failure("the cryptographic library does not start: is there a source of entropy?");
+        return print_failure("cannot initialize libsodium: is a source of entropy available?");
     int status = command_line_parse(&command_table, argc, argv, &line);
     if (status == 0 && line.wants_help)
         status = commands_help(&line);

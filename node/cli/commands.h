@@ -1,6 +1,6 @@
-// commands.h - what the command table calls: one function per command, in the file of its name or its kin.
+// commands.h - the command handlers, each defined in a file named after its command or a related one.
 //
-// Each returns the exit status (enum command_status) after saying on stderr, in one line, what went wrong.
+// Each returns the exit status (enum command_status). On failure it first prints a one-line error to stderr.
 #ifndef NODE_CLI_COMMANDS_H
 #define NODE_CLI_COMMANDS_H
 

@@ -1,6 +1,6 @@
-// Completion. The script of each shell hands over the words of the line and shows what comes back, so that
-// all shells offer the same, and a script that was saved long ago knows the commands of today. Where nothing
-// is offered, the shell offers files.
+// Shell tab completion. Each shell's script passes the words of the command line to `katydid completion` and
+// shows the result, so all shells behave alike and a saved script never goes out of date. If there are no
+// candidates, the shell completes file names.
 #include <ctype.h>
 #include <poll.h>
 #include <stdio.h>
@@ -15,11 +15,11 @@
 #include "proto/base.h"
 #include "proto/name.h"
 
-enum { PATIENCE_MS = 2000 }; // a person has pressed a key, and waits
+enum { TIMEOUT_MS = 2000 }; // short, because the user is waiting after pressing Tab
 
 static const struct shell {
     const char *name;
-    char separator; // between a word and its help; 0: it shows none
+    char separator; // separates a candidate from its help, or 0 if the shell shows no help
     const char *script;
 } SHELLS[] = {
     {"bash", 0,
@@ -51,15 +51,15 @@ static const struct shell {
 struct completion {
     const struct command_table *table;
     const struct shell *shell;
-    const struct command *command;       // NULL: not named yet
-    const struct command_option *option; // whose value comes next
+    const struct command *command;       // the command, or NULL if not typed yet
+    const struct command_option *option; // the option whose value comes next, or NULL
     size_t argument_count;
-    const char *directory; // after --dir
-    const char *word;      // as far as it is typed
-    int head_size;         // of the word: `--option=`
+    const char *directory; // the value of --dir, or NULL
+    const char *word;      // the partial word to complete
+    int head_size;         // length of the `--option=` prefix of `word`, or 0
 };
 
-// ---- what has been typed; unlike command_line_parse this bears with a line that is not whole ----
+// ---- parsing a command line that may be incomplete ----
 
 static void read_value(struct completion *completion, const char *value)
 {
@@ -76,11 +76,12 @@ static void read_option(struct completion *completion, const char *word)
         read_value(completion, strchr(word, '=') + 1);
 }
 
-// False: what follows is not ours to know.
+// Parses the words before the cursor. Returns false if nothing can be completed: after `--` or an unknown
+// command.
 static bool read_words(struct completion *completion, const char *const *words, size_t count)
 {
     for (size_t i = 0; i < count; i++) {
-        if (strcmp(words[i], "=") == 0 || strcmp(words[i], ":") == 0) // where bash has cut a word
+        if (strcmp(words[i], "=") == 0 || strcmp(words[i], ":") == 0) // bash splits words at = and :
             i += !completion->option;
         else if (completion->option)
             read_value(completion, words[i]);
@@ -96,7 +97,7 @@ static bool read_words(struct completion *completion, const char *const *words, 
     return true;
 }
 
-// ---- what may come next ----
+// ---- printing candidates ----
 
 static void offer(const struct completion *completion, const char *word, const char *help)
 {
@@ -127,10 +128,11 @@ static void offer_options(const struct completion *completion, const struct comm
 static bool wait_briefly(void *context, int socket)
 {
     (void)context;
-    return poll(&(struct pollfd){.fd = socket, .events = POLLIN}, 1, PATIENCE_MS) > 0;
+    return poll(&(struct pollfd){.fd = socket, .events = POLLIN}, 1, TIMEOUT_MS) > 0;
 }
 
-// Nothing but names, which need no quotes, gets from the agent into a line of the shell.
+// Offers `text` only if it is a valid name. Names need no quoting, so an agent cannot inject text into the
+// shell's command line.
 static void offer_name(const struct completion *completion, const char *text)
 {
     char namespace_name[NAME_ROOM], name[NAME_ROOM];
@@ -155,7 +157,8 @@ static void offer_names(const struct completion *completion, enum control_reques
     client_close(&client);
 }
 
-// The first word of each alternative of a usage, like `[add NAME|rm NAME]` or `RUN|JOB`.
+// Offers candidates for the first word of each alternative in a usage string, like `[add NAME|rm NAME]` or
+// `RUN|JOB`.
 static void offer_usage(const struct completion *completion, const char *usage)
 {
     for (const char *at = usage; at; at = strchr(at, '|')) {
@@ -203,7 +206,7 @@ int commands_completion(const struct command_line *line)
             completion.shell = &SHELLS[i];
     }
     if (!completion.shell)
-        return print_usage("no completion for `%s`; write bash, zsh or fish", name);
+        return print_usage("no completion for `%s`; use bash, zsh or fish", name);
     if (!completion.word)
         fputs(completion.shell->script, stdout);
     else if (read_words(&completion, line->rest, line->rest_count - 1))

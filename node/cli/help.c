@@ -140,7 +140,7 @@ static void print_topic(const struct help_topic *topic)
         print_job_keys();
 }
 
-static int refuse_name(const struct command_table *table, const char *name)
+static int fail_unknown(const struct command_table *table, const char *name)
 {
     const char *names[NAME_COUNT_MAX];
     size_t count = 0;
@@ -168,7 +168,7 @@ int commands_help(const struct command_line *line)
     else if (help_topics_find(name))
         print_topic(help_topics_find(name));
     else
-        return refuse_name(line->table, name);
+        return fail_unknown(line->table, name);
     return COMMAND_DONE;
 }
 

@@ -5,15 +5,16 @@
 #include "node/cli/command.h"
 
 struct help_topic {
-    const char *name; // NULL ends the table
+    const char *name; // NULL in the entry that ends the table
     const char *summary;
-    // Lines that end in a newline. A line is a whole paragraph, or preformatted if it starts with a space.
+    // Newline-terminated lines. Each line is a whole paragraph, or preformatted text if it starts with a
+    // space.
     const char *text;
     const struct command_option *terms; // optional list below the text; an entry without a name ends it
 };
 
 extern const struct help_topic help_topics[];
 
-const struct help_topic *help_topics_find(const char *name); // NULL if there is no such topic
+const struct help_topic *help_topics_find(const char *name); // Returns the topic with this name, or NULL.
 
 #endif

@@ -4,11 +4,12 @@
 
 #include "proto/base.h"
 
-// What others call it, and what we do. A pair counts where ours is among the known words; the first wins.
+// Terms from other programs, each with katydid's equivalent. The first pair whose `ours` is among the known
+// words is used.
 static const struct {
     const char *theirs, *ours;
-} WORDS[] = {
-    // commands
+} SYNONYMS[] = {
+    // command names
     {"list", "jobs"},
     {"ls", "jobs"},
     {"ps", "runs"},
@@ -87,9 +88,9 @@ const char *nearest_find(const char *typed, const char *const *known, size_t cou
 {
     struct typo typo = {.typed = typed};
     const char *found = find_known(typed, known, count);
-    for (size_t i = 0; !found && i < COUNT_OF(WORDS); i++)
-        if (strcmp(typed, WORDS[i].theirs) == 0)
-            found = find_known(WORDS[i].ours, known, count);
+    for (size_t i = 0; !found && i < COUNT_OF(SYNONYMS); i++)
+        if (strcmp(typed, SYNONYMS[i].theirs) == 0)
+            found = find_known(SYNONYMS[i].ours, known, count);
     for (size_t i = 0; i < count; i++)
         typo_offer(&typo, known[i]);
     return found ? found : find_known(typo.meant, known, count);

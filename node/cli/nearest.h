@@ -1,12 +1,13 @@
-// nearest.h - "did you mean" for our own words: commands, options, keys of a job file.
+// nearest.h - "did you mean" suggestions for commands, options and job file keys.
 //
-// People mistype them (proto/typo.h), and they bring the words of other programs along.
+// Handles both typos (proto/typo.h) and the terms that other programs use for the same thing.
 #ifndef NODE_CLI_NEAREST_H
 #define NODE_CLI_NEAREST_H
 
 #include "proto/typo.h"
 
-// The known word that means what was typed, else the one that is near it; NULL: none.
+// Returns the known word that is a synonym of `typed`, or else the closest in spelling, or NULL if none is
+// close.
 const char *nearest_find(const char *typed, const char *const *known, size_t count);
 
 #endif

@@ -54,8 +54,8 @@ static void boot(struct core *core, const struct event_boot *boot)
     memcpy(self->datagram_secret, boot->datagram_secret, sizeof self->datagram_secret);
     memcpy(self->instance, boot->instance, sizeof self->instance);
     self->fleet = boot->fleet;
-    self->generation = self->spoken = boot->generation;
-    core->fleet.twin.speaking_ms = core->self.now_ms;
+    self->generation = self->announced = boot->generation;
+    core->fleet.twin.active_ms = core->self.now_ms;
     self->booted_ms = core->self.now_ms;
     self->address_count = MIN_OF(boot->address_count, (size_t)LIMIT_ADDRESS_COUNT_MAX);
     for (size_t i = 0; i < self->address_count; i++)
@@ -64,7 +64,7 @@ static void boot(struct core *core, const struct event_boot *boot)
         (struct resources){self->resources, MIN_OF(boot->capacity.count, COUNT_OF(self->resources))};
     for (size_t i = 0; i < self->capacity.count; i++)
         self->resources[i] = boot->capacity.items[i];
-    dispatch_begin(&core->schedule, boot->discipline);
+    dispatch_init(&core->schedule, boot->discipline);
     self->confined = boot->confined;
     snprintf(self->confined_text, sizeof self->confined_text, "%s", boot->confined_text);
     snprintf(self->version, sizeof self->version, "%s", boot->version);
@@ -77,13 +77,14 @@ static void boot(struct core *core, const struct event_boot *boot)
 static void load_row(struct core *core, const struct event_row *row)
 {
     if (row->kind == EVENT_ROW_RECORD) {
-        struct intake_note note;
-        const struct node_id nobody = {{0}};
+        struct intake_result note;
+        const struct node_id no_node = {{0}};
         int outcome = intake_record(&core->intake, row->envelope, INTAKE_DISK, &note);
         if (outcome == INTAKE_REFUSED)
-            outbox_notice(&core->self.outbox, EFFECT_WARNING, "a stored record is not used: %s", note.text);
+            outbox_notice(&core->self.outbox, EFFECT_WARNING, "ignoring a stored record: %s", note.text);
         if (outcome == INTAKE_SIGNER_UNKNOWN)
-            sync_wait(&core->net, &nobody, row->envelope); // what it rests on is read later
+            // The record that authorizes its signer is loaded later
+            sync_wait(&core->net, &no_node, row->envelope);
         return;
     }
     intake_retry(&core->intake);
@@ -103,32 +104,33 @@ static void load_row(struct core *core, const struct event_row *row)
         fleet_load_member(&core->fleet, row->is.meta.value);
 }
 
-// The disk is read and the runner has told what lives: this node may own jobs.
+// Marks the node ready to own jobs once the database is loaded and the runner has reported its running
+// processes.
 static void become_ready(struct core *core)
 {
     if (core->self.is_ready || !core->self.is_loaded || !core->self.is_runner_ready)
         return;
     for (size_t i = 0; i < core->early_count; i++)
         run_events_frame(&core->schedule, &core->early[i]);
-    strays_hear_output(&core->schedule);
+    strays_replay_output(&core->schedule);
     free(core->early);
     core->early = NULL;
     core->early_count = core->early_capacity = 0;
     core->self.is_ready = true;
     clock_begin(&core->intake);
-    core->self.clock.ask_until_ms = core->self.now_ms + CLOCK_ASK_MS;
-    clock_judge(&core->intake);
+    core->self.clock.query_until_ms = core->self.now_ms + CLOCK_ASK_MS;
+    clock_evaluate(&core->intake);
     zones_want_version(&core->self);
     triggers_ready(&core->schedule);
     comings_ready(&core->causes);
     story_add(&core->self, NULL, NULL, REASON_LOG_AGENT_STARTED,
-              core->self.generation >> MEMBER_GENERATION_CHANCE_BITS);
+              core->self.generation >> MEMBER_GENERATION_RANDOM_BITS);
     core->fleet.returned_ms = core->self.now_ms;
     fleet_renew(&core->fleet);
     fleet_dirty(&core->fleet);
 }
 
-static void keep_early(struct core *core, const struct frame *frame)
+static void buffer_frame(struct core *core, const struct frame *frame)
 {
     if (core->early_count == CORE_EARLY_MAX)
         return;
@@ -137,23 +139,23 @@ static void keep_early(struct core *core, const struct frame *frame)
     core->early[core->early_count++].data = (struct bytes){0};
 }
 
-static void floor_frame(struct core *core, const struct frame *frame)
+static void rollback_frame(struct core *core, const struct frame *frame)
 {
     if (frame->ok)
         return;
     char id[2 * HASH_SIZE + 1];
     hex_encode(frame->record.b, HASH_SIZE, id);
-    outbox_notice(&core->self.outbox, EFFECT_WARNING, "the runner refuses record %.12s: %s", id,
+    outbox_notice(&core->self.outbox, EFFECT_WARNING, "the runner rejected record %.12s: %s", id,
                   reason_text(frame->reason).text);
 }
 
-// The runner tells times by what the clock showed then: what it shows now, or what it did before it was
-// wrong.
-static int64_t corrected_ms(const struct core *core, int64_t told_ms)
+// Applies the clock correction to a timestamp from the runner, but only if that brings it closer to now: the
+// timestamp may predate the clock error.
+static int64_t corrected_ms(const struct core *core, int64_t reported_ms)
 {
-    int64_t corrected_ms = told_ms + (clock_is_trusted(&core->self) ? 0 : core->self.clock.correction_ms);
-    bool is_nearer = llabs(corrected_ms - core->self.wall_ms) < llabs(told_ms - core->self.wall_ms);
-    return told_ms && is_nearer ? corrected_ms : told_ms;
+    int64_t corrected_ms = reported_ms + (clock_is_trusted(&core->self) ? 0 : core->self.clock.correction_ms);
+    bool is_nearer = llabs(corrected_ms - core->self.wall_ms) < llabs(reported_ms - core->self.wall_ms);
+    return reported_ms && is_nearer ? corrected_ms : reported_ms;
 }
 
 static void run_frame(struct core *core, const struct frame *frame)
@@ -164,13 +166,14 @@ static void run_frame(struct core *core, const struct frame *frame)
     run_events_frame(&core->schedule, &corrected);
 }
 
-// Whoever can start nothing owns nothing, and all shall know.
+// Updates the slot count. A node without slots cannot own jobs, so changes to or from zero are announced to
+// the fleet.
 static void slots_changed(struct core *core, uint16_t slots)
 {
-    bool is_news = !core->self.slots != !slots;
+    bool has_changed = !core->self.slots != !slots;
     core->self.slots = slots;
     queue_set_processes(&core->jobs.queue, slots);
-    if (!is_news || !core->self.is_ready)
+    if (!has_changed || !core->self.is_ready)
         return;
     story_add(&core->self, NULL, NULL, slots ? REASON_LOG_RUNNER_RECOVERED : REASON_LOG_RUNNER_FAILED);
     fleet_renew(&core->fleet);
@@ -182,31 +185,31 @@ static void runner_frame(struct core *core, const struct frame *frame)
     switch (frame->kind) {
     case FRAME_HELLO:
         slots_changed(core, frame->slots);
-        memcpy(core->causes.happenings.boot, frame->boot, sizeof core->causes.happenings.boot);
+        memcpy(core->causes.check.boot, frame->boot, sizeof core->causes.check.boot);
         core->runs.needs_resume = true;
         return;
     case FRAME_HEARTBEAT:
-        core->self.is_runner_ready = true; // HELLO and RUNNING come before the first of these
+        core->self.is_runner_ready = true; // HELLO and all RUNNING frames precede the first heartbeat
         become_ready(core);
         return;
     case FRAME_ZONE:
-        jobs_follow_zone(&core->intake, frame);
+        jobs_on_zone(&core->intake, frame);
         return;
-    case FRAME_FLOOR:
-        floor_frame(core, frame);
+    case FRAME_RECORD_ACK:
+        rollback_frame(core, frame);
         return;
     case FRAME_NEED:
-        if (!run_events_show_ends(&core->schedule, &frame->record))
+        if (!run_events_send_upstream(&core->schedule, &frame->record))
             runner_feed_record(&core->self, &frame->record);
         return;
-    case FRAME_HAPPENED:
-        triggers_seen(&core->schedule, frame);
+    case FRAME_FILE_CHANGED:
+        triggers_on_file(&core->schedule, frame);
         return;
     case FRAME_WATCH:
-        triggers_watched(&core->schedule, frame);
+        triggers_on_watch(&core->schedule, frame);
         return;
-    case FRAME_LOOK:
-        ask_looked(&core->intake, frame);
+    case FRAME_PREFLIGHT:
+        ask_preflight_done(&core->intake, frame);
         return;
     case FRAME_STARTED:
     case FRAME_DENIED:
@@ -215,20 +218,20 @@ static void runner_frame(struct core *core, const struct frame *frame)
         if (core->self.is_loaded)
             run_frame(core, frame);
         else
-            keep_early(core, frame);
+            buffer_frame(core, frame);
         return;
-    case FRAME_TAKEN: // for the shell, which looks into the pipes
+    case FRAME_DRAINED: // handled by the I/O layer, which reads the pipes
         return;
     case FRAME_RECORD:
-    case FRAME_SHOW:
+    case FRAME_PROOF:
     case FRAME_START:
     case FRAME_SIGNAL:
     case FRAME_ENDED_ACK:
-    case FRAME_KEPT:
-    case FRAME_ZONE_WANT:
+    case FRAME_SAVED:
+    case FRAME_ZONE_REQUEST:
     case FRAME_RESUME:
     case FRAME_KIND_COUNT:
-        return; // ours to say, not the runner's
+        return; // these frames are sent to the runner, never by it
     }
 }
 
@@ -244,12 +247,12 @@ static void storage_changed(struct core *core, enum event_storage storage)
     story_add(&core->self, NULL, NULL, CODES[storage]);
     takeover_settled(&core->takeovers);
     if (storage == EVENT_STORAGE_FAILED)
-        api_broken(&core->api);
+        api_disk_failed(&core->api);
     fleet_renew(&core->fleet);
     fleet_dirty(&core->fleet);
 }
 
-static void settled(struct core *core, uint64_t ticket)
+static void handle_stored(struct core *core, uint64_t ticket)
 {
     core->self.settled_ticket = MAX_OF(core->self.settled_ticket, ticket);
     api_settled(&core->api);
@@ -282,7 +285,7 @@ static void read_result(struct core *core, const struct event *event)
         finish_loading(core);
 }
 
-static void step(struct core *core, const struct event *event)
+static void handle_event(struct core *core, const struct event *event)
 {
     switch (event->kind) {
     case EVENT_BOOT:
@@ -293,9 +296,9 @@ static void step(struct core *core, const struct event *event)
         read_result(core, event);
         return;
     case EVENT_DEADLINE:
-        return; // what is due is looked for after every event
+        return; // timers are checked after every event anyway
     case EVENT_STORED:
-        settled(core, event->is.stored.ticket);
+        handle_stored(core, event->is.stored.ticket);
         return;
     case EVENT_STORAGE:
         storage_changed(core, event->is.storage);
@@ -310,7 +313,7 @@ static void step(struct core *core, const struct event *event)
         if (core->self.is_ready)
             run_events_output(&core->schedule, &event->is.output);
         else
-            strays_keep_output(&core->schedule.strays, &event->is.output);
+            strays_hold_output(&core->schedule.strays, &event->is.output);
         return;
     case EVENT_CONTROL:
         api_request(&core->api, event->is.control.client, &event->is.control.request);
@@ -329,7 +332,7 @@ static void step(struct core *core, const struct event *event)
         discovery_moved(core, event->is.addresses.items, event->is.addresses.count);
         return;
     case EVENT_UNSENT:
-        fleet_unsent(&core->fleet, &event->is.unsent);
+        fleet_send_failed(&core->fleet, &event->is.unsent);
         return;
     case EVENT_STREAM_OPENED:
         if (core->self.is_loaded)
@@ -352,11 +355,11 @@ static void step(struct core *core, const struct event *event)
 }
 
 enum {
-    CORE_GAP_MS = 1500,      // stopped or suspended for longer: nothing is owned until it is taken anew
-    CORE_SUSPEND_MS = 10000, // for longer: the others have given it up, and what they said is stale
+    CORE_GAP_MS = 1500,      // after a longer pause or suspend, all jobs must be taken over again
+    CORE_SUSPEND_MS = 10000, // after a longer pause, peers consider this node dead and sessions are stale
 };
 
-static void slept(struct core *core, uint64_t gap_ms)
+static void handle_resume(struct core *core, uint64_t gap_ms)
 {
     outbox_notice(&core->self.outbox, EFFECT_WARNING, "this node was stopped or asleep for %llu ms",
                   (unsigned long long)gap_ms);
@@ -377,11 +380,11 @@ static void tick(struct core *core)
         discovery_tick(&core->net);
     if (!core->self.is_ready)
         return;
-    if (core->self.now_ms >= core->housekeeping_ms) // before anything is done by it
-        clock_judge(&core->intake);
+    if (core->self.now_ms >= core->housekeeping_ms) // check the clock before scheduling by it
+        clock_evaluate(&core->intake);
     clock_tick(&core->intake);
-    clock_follow(&core->intake);
-    if (core->self.clock.is_over)
+    clock_handle_jump(&core->intake);
+    if (core->self.clock.must_restart)
         return;
     if (!core->self.effort.is_brief)
         core->has_jobs_due = schedule_run_due(&core->schedule);
@@ -396,18 +399,18 @@ static void tick(struct core *core)
     dispatch_run(&core->schedule);
 }
 
-// What is too much for one step goes on at deadlines alone, of which a turn of the loop has one or two. It
-// has hundreds of other events: did each take its share, a ping would wait for seconds.
+// Returns true if work was left over from earlier steps. The backlog is processed on timer events only (1-2
+// per loop iteration); doing it on each I/O event would delay probe replies by seconds.
 static bool has_backlog(const struct core *core)
 {
-    return core->has_jobs_due || owner_has_work(&core->jobs) || core->house.left_count ||
+    return core->has_jobs_due || owner_has_work(&core->jobs) || core->round.left_count ||
            core->self.table.pruning;
 }
 
 void core_step(struct core *core, const struct event *event)
 {
     assert(core->self.is_booted || event->kind == EVENT_BOOT);
-    if (core->self.clock.has_ended)
+    if (core->self.clock.is_restarting)
         return;
     core->self.effort = (struct effort){.is_brief = event->kind != EVENT_DEADLINE && has_backlog(core)};
     core->self.now_ms = event->now_ms;
@@ -416,13 +419,13 @@ void core_step(struct core *core, const struct event *event)
     if (core->self.is_booted)
         fleet_advance(core, event->gap_ms);
     if (core->self.is_ready && event->gap_ms > CORE_GAP_MS)
-        slept(core, event->gap_ms);
+        handle_resume(core, event->gap_ms);
     links_sweep(&core->net.links);
-    step(core, event);
+    handle_event(core, event);
     inbox_serve(core);
     tick(core);
     ledger_flush_step(&core->runs);
-    handover_tell(&core->schedule);
+    handover_send(&core->schedule);
     fleet_pump(core);
     takeover_flush(&core->takeovers);
     api_watch_tick(&core->api);
@@ -439,15 +442,15 @@ void core_deadline(const struct core *core, uint64_t *ret_now_ms, int64_t *ret_w
     struct heap_entry first;
     *ret_now_ms = UINT64_MAX;
     *ret_wall_ms = INT64_MAX;
-    if (core->self.clock.has_ended)
+    if (core->self.clock.is_restarting)
         return;
     *ret_now_ms = MIN_OF(fleet_deadline_ms(core), discovery_deadline_ms(&core->net));
-    if (!core->self.is_ready) // nothing of the following is looked after yet
+    if (!core->self.is_ready) // the timers below are not active yet
         return;
-    if (has_backlog(core) || ends_has_news(&core->causes))
+    if (has_backlog(core) || ends_has_pending(&core->causes))
         *ret_now_ms = MIN_OF(*ret_now_ms, core->self.now_ms);
     *ret_now_ms = MIN_OF(*ret_now_ms, MIN_OF(core->housekeeping_ms, runs_deadline_ms(&core->runs)));
-    *ret_now_ms = MIN_OF(*ret_now_ms, MAX_OF(core->jobs.queue.look_ms, core->self.now_ms));
+    *ret_now_ms = MIN_OF(*ret_now_ms, MAX_OF(core->jobs.queue.next_move_ms, core->self.now_ms));
     *ret_now_ms = MIN_OF(*ret_now_ms, groups_deadline_ms(&core->groups));
     *ret_now_ms = MIN_OF(*ret_now_ms, causes_deadline_ms(&core->causes));
     *ret_now_ms = MIN_OF(*ret_now_ms, coalesce_deadline_ms(&core->runs));

@@ -1,10 +1,11 @@
-// core.h - one node as a deterministic state machine: events in, effects out, deadlines between.
+// core.h - one node as a deterministic state machine that consumes events and produces effects.
 //
-//   core_step(core, &event);
-//   while (core_next_effect(core, &effect)) perform(&effect);
-//   core_deadline(core, &now_ms, &wall_ms);   // wake me then with EVENT_DEADLINE
+//     core_step(core, &event);
+//     while (core_next_effect(core, &effect)) perform(&effect);
+//     core_deadline(core, &now_ms, &wall_ms);   // send EVENT_DEADLINE at that time
 //
-// The core never calls out, reads no clock and draws no entropy; equal events give equal effects.
+// The core performs no I/O, reads no clock and draws no entropy. The same events always produce the same
+// effects.
 #ifndef NODE_CORE_CORE_H
 #define NODE_CORE_CORE_H
 
@@ -16,9 +17,9 @@ struct core *core_new(void) WARN_UNUSED;
 void core_free(struct core *core);
 
 void core_step(struct core *core, const struct event *event);
-// False when there is none left.
+// Pops the next pending effect. Returns false if there is none.
 bool core_next_effect(struct core *core, struct effect *ret_effect);
-// When the core next wants EVENT_DEADLINE, on the monotonic and on the wall clock; UINT64_MAX and
+// Returns when the core next needs EVENT_DEADLINE, on the monotonic and the wall clock. UINT64_MAX and
 // INT64_MAX mean never.
 void core_deadline(const struct core *core, uint64_t *ret_now_ms, int64_t *ret_wall_ms);
 

@@ -1,9 +1,9 @@
-// event.h - all that the world can tell a node.
+// event.h - events: the inputs of the core state machine.
 //
-// With effect.h this is the architecture: the core is a state machine that eats events and leaves
-// effects; the shell (node/io/daemon.c) and the simulator (tests/sim) are the only two worlds it lives
-// in. Every event carries the time; the core reads no clock. Pointers and views are valid during the
-// call of core_step only.
+// Together with effect.h this defines the architecture: the core consumes events and produces effects. It is
+// driven either by the real I/O layer (node/io/daemon.c) or by the simulator (tests/sim). Every event carries
+// the current time, so the core reads no clock. Pointers and views are valid only during the call of
+// core_step.
 #ifndef NODE_CORE_EVENT_H
 #define NODE_CORE_EVENT_H
 
@@ -13,32 +13,31 @@
 #include "proto/member.h"
 
 enum event_kind {
-    EVENT_BOOT,            // once, first: who this node is
-    EVENT_ROW,             // something stored: while loading (query 0), or an answer to EFFECT_QUERY
-    EVENT_ROWS_DONE,       // no more rows for this query; for query 0: loading is over
-    EVENT_DEADLINE,        // the time core_deadline asked for has come (or anything like it)
-    EVENT_STORED,          // every write up to this ticket is settled
+    EVENT_BOOT,            // the first event; gives the node its identity
+    EVENT_ROW,             // a stored row, from the initial load (query 0) or an EFFECT_QUERY
+    EVENT_ROWS_DONE,       // the query has no more rows; for query 0, loading is complete
+    EVENT_DEADLINE,        // the time requested by core_deadline has come; may be spurious
+    EVENT_STORED,          // all writes up to this ticket are complete
     EVENT_STORAGE,         // the state of the disk changed
-    EVENT_FRAME,           // the runner said something
-    EVENT_OUTPUT,          // a job said something
-    EVENT_CLOCK,           // what the kernel says of the wall clock, now and then
+    EVENT_FRAME,           // a frame from the runner
+    EVENT_OUTPUT,          // output from a run
+    EVENT_CLOCK,           // periodic report of the kernel's clock synchronization status
     EVENT_CONTROL,         // a request on the control socket
-    EVENT_CONTROL_GONE,    // the client closed: stop answering
-    EVENT_CONTROL_DRAINED, // it has taken all that was said to it, of a long answer that is not over
-    EVENT_DATAGRAM,        // from another node, unopened
-    EVENT_ADDRESSES,       // the addresses at which others reach this node have changed
-    EVENT_UNSENT,          // a datagram to there could not even leave this machine
-    EVENT_STREAM_OPENED,   // a connection: accepted, or EFFECT_STREAM_OPEN came through
+    EVENT_CONTROL_GONE,    // a control client disconnected
+    EVENT_CONTROL_DRAINED, // a control client has read all replies sent so far to a long request
+    EVENT_DATAGRAM,        // an encrypted datagram from another node
+    EVENT_ADDRESSES,       // this node's own addresses have changed
+    EVENT_UNSENT,          // a datagram to this address could not be sent
+    EVENT_STREAM_OPENED,   // a connection was accepted, or EFFECT_STREAM_OPEN succeeded
     EVENT_STREAM_BYTES,
-    EVENT_STREAM_DRAINED, // LIMIT_STREAM_BURST_SIZE or more was sent since the last of these, and all has
-                          // gone out
+    EVENT_STREAM_DRAINED, // the send buffer is empty after at least LIMIT_STREAM_BURST_SIZE bytes were sent
     EVENT_STREAM_CLOSED,
-    EVENT_STOPPING, // the last event: what should be written must be now
+    EVENT_STOPPING, // the last event; pending data must be written now
 };
 
-// What the store keeps, one row each. `envelope` is the whole signed record.
+// Kinds of stored rows. `envelope` holds the complete signed record.
 enum event_row_kind {
-    EVENT_ROW_RECORD, // kinds 01-23: envelope
+    EVENT_ROW_RECORD, // an envelope of kinds 01-23
     EVENT_ROW_CLAIM,
     EVENT_ROW_RESULT,
     EVENT_ROW_VERDICT,
@@ -50,8 +49,8 @@ enum event_row_kind {
 };
 
 struct event_story {
-    char job[NAME_JOB_ROOM]; // "" not about one job
-    struct hash occurrence;  // zero: not about one due time
+    char job[NAME_JOB_ROOM]; // job name, or "" if the entry concerns the node
+    struct hash occurrence;  // zero if the entry concerns no single occurrence
     uint64_t stamp;
     struct node_id node;
     const char *what; // a packed reason
@@ -59,9 +58,9 @@ struct event_story {
 
 struct event_row {
     enum event_row_kind kind;
-    struct bytes envelope; // RECORD, CLAIM ... SEGMENT
-    struct hash record;    // its id
-    uint32_t index;        // of the item in the record
+    struct bytes envelope; // set for the kinds RECORD to SEGMENT
+    struct hash record;    // id of the envelope
+    uint32_t index;        // index of the item within the record
     struct node_id signer;
     union {
         struct ledger_claim claim;
@@ -74,8 +73,8 @@ struct event_row {
             const char *key;
             struct bytes value;
         } meta;
-        // Names, each with its zero, or ids of HASH_SIZE bytes. Those are in an order that equal sets share,
-        // and in which claims come after what settles them, and cursors after what they cover.
+        // NUL-terminated names, or ids of HASH_SIZE bytes. Ids are in a canonical order in which claims
+        // follow the records that settle them and cursors follow the records they cover.
         struct bytes list;
     } is;
 };
@@ -83,16 +82,16 @@ struct event_row {
 enum event_storage { EVENT_STORAGE_OK, EVENT_STORAGE_FULL, EVENT_STORAGE_FAILED };
 
 struct event_clock {
-    bool is_synchronised; // a time source keeps it right
-    uint32_t error_ms;    // then at most so wrong, by the kernel's own estimate
+    bool is_synchronised; // the clock is synchronized to a time source
+    uint32_t error_ms;    // the kernel's estimate of the maximum error, if synchronized
 };
 
 struct event_output {
     struct run_id run;
     uint8_t stream;    // 1 stdout, 2 stderr
-    uint64_t position; // of the first byte in all the run said on this stream
+    uint64_t position; // offset of the first byte within this output stream
     struct bytes data;
-    bool end; // both streams are closed and all is said
+    bool end; // both streams are closed and no more output follows
 };
 
 struct event_boot {
@@ -100,27 +99,28 @@ struct event_boot {
     struct secret_key node_secret;
     uint8_t datagram_secret[32]; // X25519
     struct fleet_id fleet;
-    uint8_t seed[32];     // from the machine's entropy: everything random in the core comes from it
-    uint8_t instance[16]; // drawn at this start
-    uint64_t generation;  // counted up and stored before this event
-    const struct address *addresses; // where this node is reached
+    uint8_t seed[32];                // system entropy that seeds all randomness in the core
+    uint8_t instance[16];            // random id of this process
+    uint64_t generation;             // boot counter, already incremented and stored
+    const struct address *addresses; // addresses at which peers reach this node
     size_t address_count;
     enum member_confined confined;
-    const char *confined_text; // what the kernel could not give; "" nothing
+    const char *confined_text; // confinement features that the kernel lacks, or ""
     const char *version;
-    int64_t built_ms;            // wall time at which this program was made; 0: nobody knows
-    const struct address *seeds; // where others were last reached
+    int64_t built_ms;            // wall time at which this program was built, or 0 if unknown
+    const struct address *seeds; // last known addresses of peers
     size_t seed_count;
     struct resources capacity;
-    const char *discipline; // of the queue of this node, as discipline_parse takes it; NULL: the fleet's
+    // This node's queue discipline in discipline_parse syntax, or NULL for the fleet default
+    const char *discipline;
 };
 
 struct event {
     enum event_kind kind;
-    uint64_t now_ms;      // monotonic, this machine's
-    int64_t wall_ms;      // unix, may jump
-    uint64_t boottime_ns; // monotonic, counts while suspended
-    uint64_t gap_ms;      // how much longer than asked the loop was away: stopped or suspended
+    uint64_t now_ms;      // monotonic time
+    int64_t wall_ms;      // Unix time; may jump
+    uint64_t boottime_ns; // monotonic time, including time spent suspended
+    uint64_t gap_ms;      // how long the event loop overslept because it was stopped or suspended
     union {
         struct event_boot boot;
         struct {
@@ -130,11 +130,11 @@ struct event {
         struct {
             uint64_t query;
             bool failed;
-            bool more; // the limit cut the answer
+            bool more; // the result was truncated by the limit
         } rows_done;
         struct {
             uint64_t ticket;
-            bool refused; // the disk is full: this write (of class MAY) was dropped
+            bool refused; // this MAY write was dropped because the disk is full
         } stored;
         enum event_storage storage;
         struct event_clock clock;
@@ -156,7 +156,7 @@ struct event {
         struct {
             uint64_t stream;
             struct address peer;
-            bool accepted; // they opened it
+            bool accepted; // true for an incoming connection
             struct bytes data;
         } stream;
     } is;

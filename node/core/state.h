@@ -1,6 +1,6 @@
-// state.h - one node's whole state: its rooms, from those that stand alone to those that see everything.
+// state.h - the complete state of one node: its modules, ordered from the lowest layer to the highest.
 //
-// Each room has pointers to those below it that it uses, and to none above.
+// Each module has pointers to the lower modules that it uses, and none to higher ones.
 #ifndef NODE_CORE_STATE_H
 #define NODE_CORE_STATE_H
 
@@ -33,14 +33,14 @@ struct core {
     struct intake intake;
     struct api api;
 
-    struct frame *early; // owned: what the runner said about runs before the disk was read
+    struct frame *early; // owned; run frames that arrived before the database was loaded
     size_t early_count, early_capacity;
-    bool has_jobs_due;        // more than the last step could wake
-    uint64_t housekeeping_ms; // monotonic: when next
-    struct core_house {
-        size_t left_count;  // jobs not looked after yet this time
-        size_t known_count; // due times in memory of the others
-    } house;
+    bool has_jobs_due;        // more jobs were due than the last step could wake
+    uint64_t housekeeping_ms; // monotonic time of the next maintenance round
+    struct core_round {
+        size_t left_count;  // jobs not yet processed in this round
+        size_t known_count; // due times in memory, summed over the jobs processed so far
+    } round;
 };
 
 #endif

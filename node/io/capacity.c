@@ -13,7 +13,7 @@ static uint64_t count_cores(void)
     return count > 0 ? (uint64_t)count : 1;
 }
 
-// In whole mebibytes, as people are shown it.
+// Returns the size of physical memory, rounded down to a whole MiB for display.
 static uint64_t memory_bytes(void)
 {
     long pages = sysconf(_SC_PHYS_PAGES), size = sysconf(_SC_PAGESIZE);

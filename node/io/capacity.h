@@ -1,4 +1,4 @@
-// capacity.h - what this machine has for runs, where nobody says otherwise.
+// capacity.h - detects the default resource capacity of this machine.
 #ifndef NODE_IO_CAPACITY_H
 #define NODE_IO_CAPACITY_H
 
@@ -6,8 +6,8 @@
 
 enum { CAPACITY_SLOTS_PER_CORE = 4 };
 
-// Adds slots, cpu and memory where the list does not name them: the cores that this process may use, and the
-// memory that is built in. There must be room for them.
+// Appends slots, cpu and memory to `items` unless they are already listed. The amounts come from the CPU
+// affinity mask and the physical memory. `items` must have space for three more entries.
 void capacity_fill(struct resources_item *items, size_t *count);
 
 #endif

@@ -25,7 +25,7 @@ uint64_t clock_boottime_ns(void)
     return read_ns(CLOCK_BOOTTIME);
 }
 
-uint64_t clock_computed_ns(void)
+uint64_t clock_cpu_ns(void)
 {
     return read_ns(CLOCK_THREAD_CPUTIME_ID);
 }
@@ -33,7 +33,7 @@ uint64_t clock_computed_ns(void)
 #ifdef KATYDID_TESTING
 static volatile const int64_t *shared_offset_ms;
 
-// Before the process locks itself in.
+// Maps the offset file at startup, before the sandbox forbids opening it.
 __attribute__((constructor)) static void open_offset(void)
 {
     const char *path = getenv("KATYDID_CLOCK_OFFSET_MS");
@@ -65,9 +65,9 @@ int64_t clock_wall_ms(void)
 bool clock_synchronised(uint32_t *ret_error_ms)
 {
     struct timex timex = {0};
-    bool is_kept = adjtimex(&timex) >= 0 && !(timex.status & STA_UNSYNC) && clock_offset_ms() == 0;
-    *ret_error_ms = is_kept ? (uint32_t)(timex.maxerror / 1000 + 1) : 0;
-    return is_kept;
+    bool is_synced = adjtimex(&timex) >= 0 && !(timex.status & STA_UNSYNC) && clock_offset_ms() == 0;
+    *ret_error_ms = is_synced ? (uint32_t)(timex.maxerror / 1000 + 1) : 0;
+    return is_synced;
 }
 
 void clock_entropy(void *out, size_t size)

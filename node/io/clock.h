@@ -1,8 +1,8 @@
-// clock.h - the only place that reads a clock or draws entropy.
+// clock.h - system clocks and entropy. No other module reads either directly.
 //
-// now_ms and boottime_ns never run back; boottime also counts while the machine is suspended. wall_ms
-// is what people call the time and may jump. With KATYDID_TESTING, $KATYDID_CLOCK_OFFSET_MS shifts it: a
-// number, or the path of a file whose first eight bytes are one, which may change.
+// now_ms and boottime_ns are monotonic; boottime also advances while the machine is suspended. wall_ms is the
+// time of day and may jump. In KATYDID_TESTING builds, $KATYDID_CLOCK_OFFSET_MS shifts wall_ms. Its value is
+// a number, or the path of a file whose first eight bytes hold an offset that may change at run time.
 #ifndef NODE_IO_CLOCK_H
 #define NODE_IO_CLOCK_H
 
@@ -12,11 +12,11 @@
 
 uint64_t clock_now_ms(void);      // CLOCK_MONOTONIC
 uint64_t clock_boottime_ns(void); // CLOCK_BOOTTIME
-uint64_t clock_computed_ns(void); // by this thread, since it began
+uint64_t clock_cpu_ns(void);      // CPU time used by the calling thread
 int64_t clock_wall_ms(void);      // CLOCK_REALTIME, unix milliseconds
-int64_t clock_offset_ms(void);    // what clock_wall_ms adds to the kernel's clock; 0 but in tests
-// What the kernel says of the wall clock: is it kept right by a time source, and how wrong may it be?
-// False: it is not, and *ret_error_ms says nothing.
+int64_t clock_offset_ms(void);    // test offset that clock_wall_ms adds; 0 in production
+// Returns true if the kernel reports the wall clock as synchronised (by NTP, for example). `*ret_error_ms` is
+// then the maximum error, otherwise 0.
 bool clock_synchronised(uint32_t *ret_error_ms);
 void clock_entropy(void *out, size_t size);
 

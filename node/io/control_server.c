@@ -8,7 +8,8 @@
 
 enum { FRAME_HEADER_SIZE = 4, READ_SIZE = 16 * 1024 };
 
-// Events never end, and come as fast as members like. Who is that far behind has to ask anew.
+// Limit on unsent events per subscriber. Event streams are endless, so a client that falls this far behind is
+// disconnected and must subscribe again.
 enum { WATCHER_QUEUE_SIZE_MAX = 2 * 1024 * 1024 };
 
 struct control_client {
@@ -16,15 +17,15 @@ struct control_client {
     struct control_server *server;
     uint64_t id;
     uv_pipe_t pipe;
-    uv_idle_t idle;      // hands on what was read while a request was being answered
-    struct buffer input; // at most a frame and a read
+    uv_idle_t idle;      // dispatches input that arrived during the previous request
+    struct buffer input; // unparsed input; at most one frame plus one read
     uv_write_t write;
-    struct buffer writing; // frames that are with libuv
-    struct buffer output;  // those said meanwhile: thousands of rows take few writes
+    struct buffer writing; // frames passed to uv_write
+    struct buffer output;  // frames queued during that write, batched into the next one
     bool is_guest, is_watching;
-    bool is_asking;     // a request is with the core
-    bool is_known;      // the core has heard of this client
-    size_t untold_size; // said since it was last told that all was taken
+    bool is_busy;          // the core is processing a request from this client
+    bool is_known;         // the core has received at least one request from this client
+    size_t undrained_size; // bytes sent since the last EVENT_CONTROL_DRAINED
     uint8_t memory[READ_SIZE];
 };
 
@@ -37,7 +38,7 @@ static void client_free(uv_handle_t *idle)
     free(client);
 }
 
-// One handle after the other, so that the last one may free the memory.
+// Closes the second handle after the first, so that its callback can free the client.
 static void pipe_closed(uv_handle_t *handle)
 {
     struct control_client *client = handle->data;
@@ -49,7 +50,7 @@ static bool is_dropped(const struct control_client *client)
     return uv_is_closing((const uv_handle_t *)&client->pipe);
 }
 
-// Out of the list and closing; says nothing to the core.
+// Unlinks the client and starts closing it, without notifying the core.
 static void drop(struct control_client *client)
 {
     if (is_dropped(client))
@@ -63,8 +64,8 @@ static void drop(struct control_client *client)
     uv_close((uv_handle_t *)&client->pipe, pipe_closed);
 }
 
-// From the loop only.
-static void lose(struct control_client *client)
+// Drops the client and notifies the core. Call only from event loop callbacks.
+static void disconnect(struct control_client *client)
 {
     struct feed *feed = client->server->feed;
     struct event event = {.kind = EVENT_CONTROL_GONE, .is.control.client = client->id};
@@ -74,9 +75,9 @@ static void lose(struct control_client *client)
         feed_event(feed, &event);
 }
 
-static void lose_later(uv_idle_t *idle)
+static void disconnect_later(uv_idle_t *idle)
 {
-    lose(idle->data);
+    disconnect(idle->data);
 }
 
 static void refuse_guest(struct control_client *client)
@@ -85,80 +86,81 @@ static void refuse_guest(struct control_client *client)
     const struct control_reply reply = {.kind = CONTROL_REPLY_END,
                                         .last = true,
                                         .exit_status = 1,
-                                        .text = "no key of yours signs that: it is done in the name of this "
-                                                "machine; run it as root, or as the agent's user"};
+                                        .text =
+                                            "permission denied: you have no operator key, so this request "
+                                            "needs the node's key; run it as root or as the agent's user"};
     control_reply_encode(&reply, &encoded);
-    client->is_asking = true;
+    client->is_busy = true;
     control_server_reply(client->server, client->id, buffer_view(&encoded), true);
 }
 
-static void ask(struct control_client *client, struct bytes message)
+static void submit_request(struct control_client *client, struct bytes message)
 {
     CLEANUP(arena_deinit) struct arena arena = {0};
     struct event event = {.kind = EVENT_CONTROL, .is.control.client = client->id};
     if (control_request_decode(message, &arena, &event.is.control.request)) {
-        lose(client);
-    } else if (client->is_guest && !control_is_for_guests(event.is.control.request.kind)) {
+        disconnect(client);
+    } else if (client->is_guest && !control_is_unprivileged(event.is.control.request.kind)) {
         refuse_guest(client);
     } else {
-        client->is_asking = client->is_known = true;
+        client->is_busy = client->is_known = true;
         client->is_watching = event.is.control.request.kind == CONTROL_WATCH;
-        client->untold_size = 0;
+        client->undrained_size = 0;
         feed_event(client->server->feed, &event);
     }
 }
 
-// Hands on the next whole request, unless one is being answered.
-static void hand_on(struct control_client *client)
+// Dispatches the next complete request, unless one is still in flight.
+static void dispatch_next(struct control_client *client)
 {
-    if (client->is_asking || is_dropped(client) || client->input.size < FRAME_HEADER_SIZE)
+    if (client->is_busy || is_dropped(client) || client->input.size < FRAME_HEADER_SIZE)
         return;
     size_t size = reader_u32(&(struct reader){.rest = buffer_view(&client->input)});
     if (size > LIMIT_CONTROL_FRAME_SIZE_MAX) {
-        lose(client);
+        disconnect(client);
         return;
     }
     if (client->input.size - FRAME_HEADER_SIZE < size)
         return;
-    // The message leaves the buffer first: while the core answers, this client may go.
+    // Copy the message out of the buffer first: the client may be dropped while the core replies.
     CLEANUP(buffer_deinit) struct buffer message = {0};
     buffer_add(&message, client->input.data + FRAME_HEADER_SIZE, size);
     buffer_drop_front(&client->input, FRAME_HEADER_SIZE + size);
-    ask(client, buffer_view(&message));
+    submit_request(client, buffer_view(&message));
 }
 
-static void give_memory(uv_handle_t *handle, size_t wanted, uv_buf_t *ret_memory)
+static void on_alloc(uv_handle_t *handle, size_t wanted, uv_buf_t *ret_memory)
 {
     struct control_client *client = handle->data;
     (void)wanted;
     *ret_memory = uv_buf_init((char *)client->memory, sizeof client->memory);
 }
 
-static void bytes_read(uv_stream_t *stream, ssize_t size, const uv_buf_t *memory)
+static void on_read(uv_stream_t *stream, ssize_t size, const uv_buf_t *memory)
 {
     struct control_client *client = stream->data;
     if (size < 0) {
-        lose(client);
+        disconnect(client);
         return;
     }
     buffer_add(&client->input, memory->base, (size_t)size);
-    if (client->is_asking && client->input.size > LIMIT_CONTROL_FRAME_SIZE_MAX)
+    if (client->is_busy && client->input.size > LIMIT_CONTROL_FRAME_SIZE_MAX)
         uv_read_stop(stream);
-    hand_on(client);
+    dispatch_next(client);
 }
 
-// Also while a request is being answered, to notice when the client goes.
-static void read_on(struct control_client *client)
+// Starts reading. Reading continues during a request, to detect a disconnect.
+static void start_reading(struct control_client *client)
 {
-    uv_read_start((uv_stream_t *)&client->pipe, give_memory, bytes_read);
+    uv_read_start((uv_stream_t *)&client->pipe, on_alloc, on_read);
 }
 
-static void hand_on_later(uv_idle_t *idle)
+static void dispatch_later(uv_idle_t *idle)
 {
     struct control_client *client = idle->data;
     uv_idle_stop(idle);
-    read_on(client);
-    hand_on(client);
+    start_reading(client);
+    dispatch_next(client);
 }
 
 static size_t count_guests(const struct control_server *server)
@@ -169,7 +171,7 @@ static size_t count_guests(const struct control_server *server)
     return count;
 }
 
-static bool let_in(struct control_client *client)
+static bool authorize(struct control_client *client)
 {
     struct ucred peer;
     socklen_t size = sizeof peer;
@@ -182,13 +184,15 @@ static bool let_in(struct control_client *client)
            (client->server->has_guests && count_guests(client->server) <= LIMIT_CONTROL_CLIENT_COUNT_MAX / 2);
 }
 
-// Said once each time it gets crowded: whoever keeps connecting shall not fill the log.
+// Returns true if there are too many clients. Warns only when the limit is first exceeded, so that repeated
+// connections cannot flood the log.
 static bool is_crowded(struct control_server *server)
 {
     bool was_crowded = server->is_crowded;
     server->is_crowded = server->client_count > LIMIT_CONTROL_CLIENT_COUNT_MAX;
     if (server->is_crowded && !was_crowded)
-        notice_say(EFFECT_WARNING, "more than %d commands talk to this agent at once: others are sent away",
+        notice_log(EFFECT_WARNING,
+                   "more than %d clients are connected to this agent; refusing new connections",
                    LIMIT_CONTROL_CLIENT_COUNT_MAX);
     return server->is_crowded;
 }
@@ -207,21 +211,21 @@ static struct control_client *client_new(struct control_server *server)
     return client;
 }
 
-static void connected(uv_stream_t *listener, int status)
+static void on_connection(uv_stream_t *listener, int status)
 {
     struct control_server *server = listener->data;
     if (status < 0)
         return;
-    server->is_waiting = !server->is_started; // libuv asks no more until it is accepted
+    server->is_waiting = !server->is_started; // libuv stops polling until uv_accept is called
     if (server->is_waiting)
         return;
     struct control_client *client = client_new(server);
-    if (uv_accept(listener, (uv_stream_t *)&client->pipe) || !let_in(client) || is_crowded(server)) {
+    if (uv_accept(listener, (uv_stream_t *)&client->pipe) || !authorize(client) || is_crowded(server)) {
         server->refused++;
         drop(client);
         return;
     }
-    read_on(client);
+    start_reading(client);
 }
 
 void control_server_adopt(struct control_server *server, int socket)
@@ -232,7 +236,7 @@ void control_server_adopt(struct control_server *server, int socket)
     if (!is_open)
         close(socket);
     if (is_open && !is_crowded(server))
-        read_on(client);
+        start_reading(client);
     else
         drop(client);
 }
@@ -249,7 +253,7 @@ int control_server_open(struct control_server *server, uv_loop_t *loop, struct f
     server->is_open = true;
     result = uv_pipe_open(&server->listener, descriptor);
     if (!result)
-        result = uv_listen((uv_stream_t *)&server->listener, LIMIT_CONTROL_CLIENT_COUNT_MAX, connected);
+        result = uv_listen((uv_stream_t *)&server->listener, LIMIT_CONTROL_CLIENT_COUNT_MAX, on_connection);
     if (result)
         control_server_close(server);
     return result;
@@ -259,32 +263,32 @@ void control_server_start(struct control_server *server)
 {
     server->is_started = true;
     if (server->is_waiting)
-        connected((uv_stream_t *)&server->listener, 0);
+        on_connection((uv_stream_t *)&server->listener, 0);
 }
 
-static void tell_drained(struct control_client *client)
+static void notify_drained(struct control_client *client)
 {
     struct event event = {.kind = EVENT_CONTROL_DRAINED, .is.control.client = client->id};
-    if (!client->is_asking || client->untold_size < CONTROL_SERVER_PIECE_SIZE)
+    if (!client->is_busy || client->undrained_size < CONTROL_SERVER_PIECE_SIZE)
         return;
-    client->untold_size = 0;
+    client->undrained_size = 0;
     feed_event(client->server->feed, &event);
 }
 
 static void write_output(struct control_client *client);
 
-static void written(uv_write_t *request, int status)
+static void on_written(uv_write_t *request, int status)
 {
     struct control_client *client = request->handle->data;
     buffer_deinit(&client->writing);
     if (is_dropped(client))
         return;
     if (status < 0)
-        lose(client);
+        disconnect(client);
     else if (client->output.size)
         write_output(client);
     else
-        tell_drained(client);
+        notify_drained(client);
 }
 
 static void write_output(struct control_client *client)
@@ -292,8 +296,8 @@ static void write_output(struct control_client *client)
     client->writing = client->output;
     client->output = (struct buffer){0};
     uv_buf_t part = uv_buf_init((char *)client->writing.data, (unsigned)client->writing.size);
-    if (uv_write(&client->write, (uv_stream_t *)&client->pipe, &part, 1, written))
-        uv_idle_start(&client->idle, lose_later);
+    if (uv_write(&client->write, (uv_stream_t *)&client->pipe, &part, 1, on_written))
+        uv_idle_start(&client->idle, disconnect_later);
 }
 
 static struct control_client *find(const struct control_server *server, uint64_t id)
@@ -310,10 +314,10 @@ static void send_frame(struct control_client *client, struct bytes message)
     size_t unread_size = uv_stream_get_write_queue_size((uv_stream_t *)&client->pipe) + client->output.size;
     if (unread_size + size >
         (client->is_watching ? WATCHER_QUEUE_SIZE_MAX : client->server->queue_size_max)) {
-        uv_idle_start(&client->idle, lose_later);
+        uv_idle_start(&client->idle, disconnect_later);
         return;
     }
-    client->untold_size += size;
+    client->undrained_size += size;
     buffer_add_u32(&client->output, (uint32_t)message.size);
     buffer_add(&client->output, message.data, message.size);
     if (!client->writing.size)
@@ -326,19 +330,20 @@ void control_server_reply(struct control_server *server, uint64_t id, struct byt
     if (!client || uv_is_active((uv_handle_t *)&client->idle))
         return;
     if (message.size > LIMIT_CONTROL_FRAME_SIZE_MAX) {
-        notice_say(EFFECT_ERROR, "an answer of %zu bytes is too large for a client: dropped it",
+        notice_log(EFFECT_ERROR,
+                   "a reply of %zu bytes exceeds the frame size limit; disconnecting the client",
                    message.size);
-        uv_idle_start(&client->idle, lose_later);
+        uv_idle_start(&client->idle, disconnect_later);
         return;
     }
     send_frame(client, message);
     if (!last || uv_is_active((uv_handle_t *)&client->idle))
         return;
-    client->is_asking = false;
-    uv_idle_start(&client->idle, hand_on_later);
+    client->is_busy = false;
+    uv_idle_start(&client->idle, dispatch_later);
 }
 
-bool control_server_is_quiet(const struct control_server *server)
+bool control_server_is_flushed(const struct control_server *server)
 {
     for (const struct control_client *client = server->clients; client; client = client->next)
         if (client->writing.size)

@@ -1,13 +1,14 @@
-// control_server.h - the agent's end of DIR/control: who may ask, frames in, replies out.
+// control_server.h - server for the Unix socket DIR/control: authenticates clients, reads requests, sends
+// replies.
 //
-// The socket is the runner's, handed over listening, so that a client waits through a restart of this
-// process. Root and the owner of DIR may ask anything (SO_PEERCRED). Where there are guests, whoever else the
-// mode of the socket lets connect is one: guests ask what control_is_for_guests says, and have half of the
-// places. A client has one request at a time: the next is read when the last reply has been given. Nothing a
-// client does costs more than a frame and one answer. Of a log, which may be longer than memory, the core
-// says a piece, and the next one when it hears that this one has been taken (EVENT_CONTROL_DRAINED, after
-// each CONTROL_SERVER_PIECE_SIZE or more). All other answers come in one piece, bounded by the table and by
-// the limits of queries.
+// The runner owns the listening socket, so clients wait through a restart of the network process. Root and
+// the owner of DIR may send any request (SO_PEERCRED). If guests are enabled, any other user who can connect
+// is a guest. Guests are limited to the requests in control_is_unprivileged and to half of the connections.
+//
+// A client has one request in flight: the next is read after the last reply. A client therefore costs at most
+// one frame and one response. A log may be larger than memory, so the core sends it in pieces of
+// CONTROL_SERVER_PIECE_SIZE or more and waits for EVENT_CONTROL_DRAINED after each. All other responses are
+// sent at once; the table size and the query limits bound them.
 #ifndef NODE_IO_CONTROL_SERVER_H
 #define NODE_IO_CONTROL_SERVER_H
 
@@ -19,7 +20,7 @@
 enum {
     CONTROL_SERVER_PIECE_SIZE = 64 * 1024,
     CONTROL_SERVER_QUEUE_SIZE_MAX =
-        256 * 1024 * 1024, // all jobs a fleet may have; beyond it a client is dropped
+        256 * 1024 * 1024, // fits the largest job table; a client that queues more is dropped
 };
 
 struct control_server {
@@ -28,26 +29,28 @@ struct control_server {
     uv_pipe_t listener;
     bool is_open;
     bool is_started;
-    bool is_waiting;                // somebody connected before control_server_start
-    uid_t owner;                    // of DIR
-    bool has_guests;                // false at first
-    size_t queue_size_max;          // CONTROL_SERVER_QUEUE_SIZE_MAX
+    bool is_waiting;       // a client connected before control_server_start
+    uid_t owner;           // user that owns DIR
+    bool has_guests;       // other users may connect as guests; false by default
+    size_t queue_size_max; // limit on unsent bytes per client; CONTROL_SERVER_QUEUE_SIZE_MAX by default
     struct control_client *clients; // owned
     size_t client_count;
     uint64_t last_id;
     bool is_crowded;
-    uint64_t refused; // connections: too many, or somebody else's
+    uint64_t refused; // connections refused as unauthorized or over the limit
 };
 
-// Takes the listening descriptor over. Who connects waits until control_server_start. 0 or -errno.
+// Takes ownership of the listening descriptor. Connections wait until control_server_start. Returns 0 or
+// -errno.
 int control_server_open(struct control_server *server, uv_loop_t *loop, struct feed *feed, int descriptor,
                         uid_t owner) WARN_UNUSED;
 void control_server_start(struct control_server *server);
-void control_server_adopt(struct control_server *server, int socket); // a connected one, as a guest
-// An encoded control_reply; `last` ends the client's request. A client that is gone is no error.
+// Adds a connected socket as a guest client
+void control_server_adopt(struct control_server *server, int socket);
+// Sends an encoded control_reply. `last` completes the request. Does nothing if the client has disconnected.
 void control_server_reply(struct control_server *server, uint64_t client, struct bytes message, bool last);
-bool control_server_is_quiet(const struct control_server *server); // all that was replied has gone out
-// Drops everybody. Memory goes when the loop has closed the handles.
+bool control_server_is_flushed(const struct control_server *server); // true if all replies have been written
+// Disconnects all clients. Their memory is freed once the loop has closed the handles.
 void control_server_close(struct control_server *server);
 
 #endif

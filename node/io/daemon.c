@@ -29,17 +29,17 @@
 #include "node/io/timer.h"
 
 enum {
-    STORE_TURN_COUNT = 64,                 // answers of the store taken in one turn of the loop
-    UNSETTLED_BYTES_MAX = 8 * 1024 * 1024, // handed to the store: above it no output is read
-    UNSETTLED_BYTES_LOW = 4 * 1024 * 1024,
-    GAP_TOLD_MS = 200,     // told even when nothing else happens
-    WORK_NOTED_MS = 5,     // no more often: to ask what was computed is a system call, unlike the time
-    FAREWELL_BEAT_MS = 20, // for last replies to go out
-    FAREWELL_BEAT_COUNT = 50,
-    CLOCK_BEATS = 16, // so often the kernel is asked how right its clock is
+    STORE_TURN_COUNT = 64,               // store replies processed per loop iteration
+    PENDING_BYTES_MAX = 8 * 1024 * 1024, // uncommitted store bytes above which reading of job output pauses
+    PENDING_BYTES_LOW = 4 * 1024 * 1024,
+    GAP_REPORT_MS = 200, // a loop stall this long is reported to the core even without another event
+    CPU_SAMPLE_MS = 5,   // minimum interval between CPU time samples, which cost a system call
+    DRAIN_POLL_MS = 20,  // poll interval while waiting for the last replies at shutdown
+    DRAIN_POLL_COUNT = 50,
+    CLOCK_BEATS = 16, // heartbeats between checks of the kernel's clock synchronisation status
 };
 
-static const char store_name[] = STORE_FILE; // we start in DIR/net
+static const char store_name[] = STORE_FILE; // relative to DIR/net, the working directory
 
 struct daemon {
     struct daemon_options options;
@@ -51,56 +51,57 @@ struct daemon {
     struct runner_peer runner;
     struct output output;
     struct control_server control;
-    struct annex *annex; // NULL: no HTTP
+    struct annex *annex; // HTTP thread, or NULL if HTTP is disabled
     struct udp udp;
     struct tcp tcp;
     struct timer timer;
     uv_poll_t store_poll;
-    uv_timer_t beat; // each second
+    uv_timer_t beat; // heartbeat timer; fires every second
     uint64_t beat_count;
-    uv_timer_t farewell;
+    uv_timer_t drain_timer;
     uv_prepare_t before_sleep;
     uv_signal_t terminate;
     struct gap gap;
-    uint64_t computed_ns, computed_at_ms; // by this thread, and when it was last asked
+    uint64_t cpu_ns, cpu_sampled_ms; // CPU time of this thread, and when it was sampled
     struct interfaces interfaces;
     struct listen_result listen;
     struct confine_report confined;
-    uint64_t dropped; // history given up, as last said
-    unsigned farewell_beats;
+    uint64_t dropped; // last value of store_dropped, used to warn only once
+    unsigned drain_polls;
     bool is_loaded;
     bool is_stopping;
     int exit_status;
 };
 
-static void say_farewell(uv_timer_t *timer);
+static void poll_drain(uv_timer_t *timer);
 
-// No event reaches the core any more; what it said last goes out, then everything closes.
+// Starts shutdown: stops passing events to the core, flushes pending replies, then closes all handles.
 static void stop(struct daemon *daemon, int exit_status)
 {
     if (daemon->is_stopping)
         return;
     daemon->is_stopping = true;
     daemon->exit_status = exit_status;
-    uv_timer_start(&daemon->farewell, say_farewell, 0, FAREWELL_BEAT_MS);
+    uv_timer_start(&daemon->drain_timer, poll_drain, 0, DRAIN_POLL_MS);
 }
 
-static void note_work(struct daemon *daemon)
+static void sample_cpu_time(struct daemon *daemon)
 {
     uint64_t now_ms = clock_now_ms();
-    if (now_ms < daemon->computed_at_ms + WORK_NOTED_MS)
+    if (now_ms < daemon->cpu_sampled_ms + CPU_SAMPLE_MS)
         return;
-    uint64_t computed_ns = clock_computed_ns();
-    gap_work(&daemon->gap, computed_ns - daemon->computed_ns);
-    daemon->computed_ns = computed_ns;
-    daemon->computed_at_ms = now_ms;
+    uint64_t computed_ns = clock_cpu_ns();
+    gap_work(&daemon->gap, computed_ns - daemon->cpu_ns);
+    daemon->cpu_ns = computed_ns;
+    daemon->cpu_sampled_ms = now_ms;
 }
 
-// A run whose end is acknowledged is over: whoever inherited its pipes is heard no more.
+// Sends a frame to the runner. Once a run's result is acknowledged, its output pipes are closed, even if a
+// child process still holds them.
 static void send_frame(struct daemon *daemon, const struct frame *frame)
 {
     runner_peer_send(&daemon->runner, frame);
-    if (frame->kind == FRAME_KEPT)
+    if (frame->kind == FRAME_SAVED)
         output_hold(&daemon->output, &frame->run);
     size_t count = 0;
     const struct run_id *ended = frame->kind == FRAME_ENDED_ACK ? frame_acknowledged(frame, &count) : NULL;
@@ -108,7 +109,7 @@ static void send_frame(struct daemon *daemon, const struct frame *frame)
         output_remove(&daemon->output, &ended[i]);
 }
 
-// Does to the world what the core asked for. Never tells the core anything before it returns.
+// Performs one effect requested by the core. Never calls back into the core.
 static void perform(struct daemon *daemon, const struct effect *effect)
 {
     switch (effect->kind) {
@@ -141,18 +142,18 @@ static void perform(struct daemon *daemon, const struct effect *effect)
         tcp_finish(&daemon->tcp, effect->is.stream.stream);
         return;
     case EFFECT_NOTICE:
-        notice_say(effect->is.notice.level, "%s", effect->is.notice.text);
+        notice_log(effect->is.notice.level, "%s", effect->is.notice.text);
         return;
     case EFFECT_EXIT:
         stop(daemon, CHILD_STATUS_LEFT);
         return;
-    case EFFECT_AGAIN:
+    case EFFECT_RESTART:
         stop(daemon, CHILD_STATUS_CLOCK_BACK);
         return;
     }
 }
 
-static void take(struct feed *feed, struct event *event)
+static void handle_event(struct feed *feed, struct event *event)
 {
     struct daemon *daemon = CONTAINER_OF(feed, struct daemon, feed);
     struct effect effect;
@@ -165,14 +166,14 @@ static void take(struct feed *feed, struct event *event)
     core_step(daemon->core, event);
     while (core_next_effect(daemon->core, &effect))
         perform(daemon, &effect);
-    note_work(daemon);
+    sample_cpu_time(daemon);
 }
 
 static void runner_lost(struct runner_peer *runner, const char *why)
 {
     struct daemon *daemon = CONTAINER_OF(runner, struct daemon, runner);
     if (!daemon->is_stopping)
-        notice_say(EFFECT_INFO, "%s: the network process ends", why);
+        notice_log(EFFECT_INFO, "%s: the network process is exiting", why);
     stop(daemon, CHILD_STATUS_ENDED);
 }
 
@@ -181,12 +182,12 @@ static void terminated(uv_signal_t *signal, int number)
     struct daemon *daemon = signal->data;
     struct event stopping = {.kind = EVENT_STOPPING};
     (void)number;
-    take(&daemon->feed, &stopping);
+    handle_event(&daemon->feed, &stopping);
     stop(daemon, CHILD_STATUS_ENDED);
 }
 
-// Peers, clients and the runner waited until the core knows what is stored.
-static void open_doors(struct daemon *daemon)
+// Starts serving peers, clients and the runner. Called once the core has loaded the stored records.
+static void start_serving(struct daemon *daemon)
 {
     daemon->is_loaded = true;
     runner_peer_start(&daemon->runner);
@@ -194,12 +195,12 @@ static void open_doors(struct daemon *daemon)
     annex_start(daemon->annex);
     tcp_start(&daemon->tcp);
     if (udp_start(&daemon->udp)) {
-        notice_say(EFFECT_ERROR, "datagrams cannot be received");
+        notice_log(EFFECT_ERROR, "cannot receive UDP datagrams");
         stop(daemon, CHILD_STATUS_FAILED);
     }
 }
 
-// With its whole path, for whoever reads it stands elsewhere.
+// Logs a store error with the absolute path of the database file.
 static void explain_store(int outcome)
 {
     char directory[PATH_MAX] = ".", path[PATH_MAX + sizeof store_name], text[PATH_MAX + 512];
@@ -207,7 +208,7 @@ static void explain_store(int outcome)
         directory[0] = '.';
     snprintf(path, sizeof path, "%s/%s", directory, store_name);
     store_explain(outcome, path, text, sizeof text);
-    notice_say(EFFECT_ERROR, "%s", text);
+    notice_log(EFFECT_ERROR, "%s", text);
 }
 
 static void check_loaded(struct daemon *daemon, const struct event *event)
@@ -215,23 +216,23 @@ static void check_loaded(struct daemon *daemon, const struct event *event)
     if (daemon->is_loaded || event->kind != EVENT_ROWS_DONE || event->is.rows_done.query)
         return;
     if (!event->is.rows_done.failed) {
-        open_doors(daemon);
+        start_serving(daemon);
         return;
     }
     explain_store(STORE_CORRUPT);
     stop(daemon, CHILD_STATUS_REFUSED);
 }
 
-static void balance_output(struct daemon *daemon)
+static void throttle_output(struct daemon *daemon)
 {
     uint64_t unsettled_bytes = store_unsettled_bytes(daemon->store);
-    if (unsettled_bytes > UNSETTLED_BYTES_MAX)
+    if (unsettled_bytes > PENDING_BYTES_MAX)
         output_pause(&daemon->output, true);
-    else if (unsettled_bytes < UNSETTLED_BYTES_LOW)
+    else if (unsettled_bytes < PENDING_BYTES_LOW)
         output_pause(&daemon->output, false);
 }
 
-static void store_answered(uv_poll_t *poll, int status, int events)
+static void on_store_ready(uv_poll_t *poll, int status, int events)
 {
     struct daemon *daemon = poll->data;
     struct event event = {0};
@@ -244,30 +245,30 @@ static void store_answered(uv_poll_t *poll, int status, int events)
     }
 }
 
-static void say_dropped(struct daemon *daemon)
+static void warn_dropped(struct daemon *daemon)
 {
     uint64_t dropped = store_dropped(daemon->store);
     if (dropped != daemon->dropped && !daemon->dropped)
-        notice_say(EFFECT_WARNING,
-                   "the store has reached its size: the oldest output and history are given up");
+        notice_log(EFFECT_WARNING,
+                   "the store has reached its size limit; deleting the oldest output and history");
     daemon->dropped = dropped;
 }
 
-static void tell_clock(struct daemon *daemon)
+static void report_clock(struct daemon *daemon)
 {
     struct event event = {.kind = EVENT_CLOCK};
     event.is.clock.is_synchronised = clock_synchronised(&event.is.clock.error_ms);
     feed_event(&daemon->feed, &event);
 }
 
-static void readdressed(struct interfaces *interfaces)
+static void on_addresses_changed(struct interfaces *interfaces)
 {
     struct daemon *daemon = CONTAINER_OF(interfaces, struct daemon, interfaces);
     struct event event = {.kind = EVENT_ADDRESSES};
-    if (!listen_follow(&daemon->options.wish, &daemon->listen))
+    if (!listen_refresh(&daemon->options.wish, &daemon->listen))
         return;
-    event.is.addresses.items = daemon->listen.reached;
-    event.is.addresses.count = daemon->listen.reached_count;
+    event.is.addresses.items = daemon->listen.advertised;
+    event.is.addresses.count = daemon->listen.advertised_count;
     feed_event(&daemon->feed, &event);
 }
 
@@ -276,17 +277,17 @@ static void beat(uv_timer_t *timer)
     struct daemon *daemon = timer->data;
     struct event event = {.kind = EVENT_DEADLINE};
     event.gap_ms = gap_wake(&daemon->gap, clock_boottime_ns());
-    if (event.gap_ms >= GAP_TOLD_MS && daemon->is_loaded)
+    if (event.gap_ms >= GAP_REPORT_MS && daemon->is_loaded)
         feed_event(&daemon->feed, &event);
     if (daemon->beat_count++ % CLOCK_BEATS == 0 && daemon->is_loaded)
-        tell_clock(daemon);
+        report_clock(daemon);
     runner_peer_beat(&daemon->runner);
     tcp_tick(&daemon->tcp, clock_now_ms());
-    say_dropped(daemon);
+    warn_dropped(daemon);
     memory_beat();
 }
 
-// All that happened in this turn is dealt with: when must the core be woken at the latest?
+// Runs before the loop blocks: arms the timer for the core's next deadline and flushes store writes.
 static void before_sleep(uv_prepare_t *prepare)
 {
     struct daemon *daemon = prepare->data;
@@ -294,9 +295,9 @@ static void before_sleep(uv_prepare_t *prepare)
     int64_t wall_ms;
     core_deadline(daemon->core, &now_ms, &wall_ms);
     timer_set(&daemon->timer, now_ms, wall_ms);
-    annex_expect(daemon->annex, wall_ms);
+    annex_set_next_due(daemon->annex, wall_ms);
     store_flush(daemon->store);
-    balance_output(daemon);
+    throttle_output(daemon);
     uint64_t until_core_ms = now_ms > wake_ms ? now_ms - wake_ms : 0;
     gap_sleep(&daemon->gap,
               clock_boottime_ns() + MIN_OF(gap_until_ms(&daemon->beat), until_core_ms) * 1000000u);
@@ -314,15 +315,15 @@ static void close_all(struct daemon *daemon)
     interfaces_close(&daemon->interfaces);
     uv_close((uv_handle_t *)&daemon->store_poll, NULL);
     uv_close((uv_handle_t *)&daemon->beat, NULL);
-    uv_close((uv_handle_t *)&daemon->farewell, NULL);
+    uv_close((uv_handle_t *)&daemon->drain_timer, NULL);
     uv_close((uv_handle_t *)&daemon->before_sleep, NULL);
     uv_close((uv_handle_t *)&daemon->terminate, NULL);
 }
 
-static void say_farewell(uv_timer_t *timer)
+static void poll_drain(uv_timer_t *timer)
 {
     struct daemon *daemon = timer->data;
-    if (control_server_is_quiet(&daemon->control) || ++daemon->farewell_beats > FAREWELL_BEAT_COUNT)
+    if (control_server_is_flushed(&daemon->control) || ++daemon->drain_polls > DRAIN_POLL_COUNT)
         close_all(daemon);
 }
 
@@ -330,15 +331,15 @@ static void open_loop(struct daemon *daemon)
 {
     uv_loop_init(&daemon->loop);
     uv_timer_init(&daemon->loop, &daemon->beat);
-    uv_timer_init(&daemon->loop, &daemon->farewell);
+    uv_timer_init(&daemon->loop, &daemon->drain_timer);
     uv_prepare_init(&daemon->loop, &daemon->before_sleep);
     uv_signal_init(&daemon->loop, &daemon->terminate);
     uv_poll_init(&daemon->loop, &daemon->store_poll, store_descriptor(daemon->store));
-    daemon->beat.data = daemon->farewell.data = daemon->before_sleep.data = daemon;
+    daemon->beat.data = daemon->drain_timer.data = daemon->before_sleep.data = daemon;
     daemon->terminate.data = daemon->store_poll.data = daemon;
-    daemon->feed.take = take;
+    daemon->feed.deliver = handle_event;
     daemon->runner.lost = runner_lost;
-    daemon->interfaces.changed = readdressed;
+    daemon->interfaces.changed = on_addresses_changed;
     interfaces_open(&daemon->interfaces, &daemon->loop);
     output_open(&daemon->output, &daemon->loop, &daemon->feed);
     udp_open(&daemon->udp, &daemon->loop, &daemon->feed);
@@ -351,7 +352,7 @@ static uid_t owner_of_control(void)
     return fstat(CHILD_CONTROL_FD, &status) == 0 ? status.st_uid : geteuid();
 }
 
-static bool open_rooms(struct daemon *daemon)
+static bool open_modules(struct daemon *daemon)
 {
     int result = timer_open(&daemon->timer, &daemon->loop, &daemon->feed);
     if (!result)
@@ -362,7 +363,7 @@ static bool open_rooms(struct daemon *daemon)
                                      owner_of_control());
     daemon->control.has_guests = daemon->options.has_guests;
     if (result)
-        notice_say(EFFECT_ERROR, "the network process needs the descriptors its runner gives it: %s",
+        notice_log(EFFECT_ERROR, "the network process cannot use the descriptors passed by the runner: %s",
                    uv_strerror(result));
     return !result;
 }
@@ -383,10 +384,10 @@ static void boot(struct daemon *daemon, uint64_t generation)
     clock_entropy(boot->seed, sizeof boot->seed);
     clock_entropy(boot->instance, sizeof boot->instance);
     boot->generation = generation;
-    boot->addresses = daemon->listen.reached;
-    boot->address_count = daemon->listen.reached_count;
+    boot->addresses = daemon->listen.advertised;
+    boot->address_count = daemon->listen.advertised_count;
     boot->confined = daemon->confined.confined;
-    boot->confined_text = daemon->confined.lacks;
+    boot->confined_text = daemon->confined.missing;
     boot->version = KATYDID_VERSION;
     boot->built_ms = KATYDID_BUILT_S * INT64_C(1000);
     boot->capacity = (struct resources){options->resources, options->resource_count};
@@ -399,15 +400,16 @@ static void boot(struct daemon *daemon, uint64_t generation)
     sodium_memzero(&event, sizeof event);
 }
 
-// 0, or the exit status: another start may find room, nothing else mends itself.
+// Opens the store. Returns 0 or an exit status. Only a full disk is worth a restart; other errors need an
+// operator.
 static int open_store(struct daemon *daemon, uint64_t *ret_generation)
 {
     const struct store_options options = {0};
-    uint32_t chance;
-    clock_entropy(&chance, sizeof chance);
+    uint32_t random_bits;
+    clock_entropy(&random_bits, sizeof random_bits);
     int outcome = store_open(store_name, &options, &daemon->store);
     if (!outcome)
-        outcome = store_next_generation(daemon->store, chance, ret_generation);
+        outcome = store_next_generation(daemon->store, random_bits, ret_generation);
     if (outcome) {
         explain_store(outcome);
         return outcome == STORE_FULL ? CHILD_STATUS_FAILED : CHILD_STATUS_REFUSED;
@@ -419,31 +421,33 @@ static bool load_keys(struct agent_keys *ret_keys)
 {
     int result = agent_keys_load(CHILD_NET_FD, ret_keys);
     if (result == -ENOENT)
-        notice_say(EFFECT_ERROR,
-                   "there are no keys here: `katydid init` makes a fleet, `katydid join` enters one");
+        notice_log(
+            EFFECT_ERROR,
+            "this node has no keys; run `katydid init` to create a fleet or `katydid join` to join one");
     else if (result)
-        notice_say(EFFECT_ERROR, "DIR/net/keys cannot be used: %s",
-                   result == -EBADMSG ? "it is damaged" : strerror(-result));
+        notice_log(EFFECT_ERROR, "cannot load DIR/net/keys: %s",
+                   result == -EBADMSG ? "the file is corrupt" : strerror(-result));
     return !result;
 }
 
-// With one user for both processes the kernel keeps the network process from little that is the runner's.
+// Enters the sandbox. Reports it as partial if the network process runs as the same user as the runner,
+// because the kernel then barely isolates the two.
 static void confine(struct confine_report *report)
 {
     confine_self(CHILD_NET_FD, report);
     if (owner_of_control() != geteuid() || report->confined == MEMBER_CONFINED_NO)
         return;
-    size_t used = strlen(report->lacks);
+    size_t used = strlen(report->missing);
     report->confined = MEMBER_CONFINED_PARTLY;
-    snprintf(report->lacks + used, sizeof report->lacks - used, "%sa user of its own%s", used ? ", " : "",
-             geteuid() == 0 ? " (`katydid service install` makes one)" : "");
+    snprintf(report->missing + used, sizeof report->missing - used, "%sa dedicated user%s", used ? ", " : "",
+             geteuid() == 0 ? " (`katydid service install` creates one)" : "");
 }
 
 static void run(struct daemon *daemon, uint64_t generation)
 {
-    listen_say(&daemon->listen);
+    listen_log(&daemon->listen);
     listen_save_ports(CHILD_NET_FD, &daemon->options.wish, &daemon->listen);
-    if (daemon->options.http.ip_size) // jobs go on without it
+    if (daemon->options.http.ip_size) // jobs still run if the HTTP server fails to start
         daemon->annex =
             annex_open(&daemon->control, &daemon->options.http, &daemon->options.gate, CHILD_NET_FD);
     uv_signal_start(&daemon->terminate, terminated, SIGTERM);
@@ -451,7 +455,7 @@ static void run(struct daemon *daemon, uint64_t generation)
     uv_timer_start(&daemon->beat, beat, 0, RUNNER_PEER_BEAT_MS);
     boot(daemon, generation);
     store_start(daemon->store);
-    uv_poll_start(&daemon->store_poll, UV_READABLE, store_answered);
+    uv_poll_start(&daemon->store_poll, UV_READABLE, on_store_ready);
 }
 
 static int start_and_run(struct daemon *daemon)
@@ -464,11 +468,11 @@ static int start_and_run(struct daemon *daemon)
     }
     open_loop(daemon);
     daemon->core = core_new();
-    if (!open_rooms(daemon)) {
+    if (!open_modules(daemon)) {
         daemon->exit_status = CHILD_STATUS_FAILED;
         close_all(daemon);
     } else if (!listen_bind(&daemon->options.wish, &daemon->tcp, &daemon->udp, &daemon->listen)) {
-        notice_say(EFFECT_ERROR, "%s", daemon->listen.why);
+        notice_log(EFFECT_ERROR, "%s", daemon->listen.why);
         daemon->exit_status = CHILD_STATUS_REFUSED;
         close_all(daemon);
     } else {
@@ -489,18 +493,18 @@ int daemon_main(int argc, char **argv)
     memory_prepare();
     umask(0077);
     signal(SIGPIPE, SIG_IGN);
-    signal(SIGINT, SIG_IGN); // Ctrl-C is for the runner, which then tells us
+    signal(SIGINT, SIG_IGN); // the runner handles Ctrl-C and then stops this process
     signal(SIGHUP, SIG_IGN);
     if (sodium_init() < 0)
         return CHILD_STATUS_FAILED;
     assert(argc >= 2);
     if (!daemon_options_parse((const char *const *)argv + 2, (size_t)argc - 2, &daemon.options)) {
-        notice_say(EFFECT_ERROR, "%s", daemon.options.why);
+        notice_log(EFFECT_ERROR, "%s", daemon.options.why);
         return CHILD_STATUS_REFUSED;
     }
     confine(&daemon.confined);
     if (daemon.confined.confined != MEMBER_CONFINED_FULL)
-        notice_say(EFFECT_WARNING, "the network process is not fully confined: %s", daemon.confined.lacks);
+        notice_log(EFFECT_WARNING, "the network process is not fully confined: %s", daemon.confined.missing);
     if (!load_keys(&daemon.keys))
         return CHILD_STATUS_REFUSED;
     listen_load_ports(CHILD_NET_FD, &daemon.options.wish);

@@ -1,15 +1,14 @@
-// daemon.h - the network process: builds the rooms of the shell around the core, runs the loop, closes
-// in order.
+// daemon.h - the network process: connects the I/O modules to the core, runs the event loop, and shuts down.
 //
-// The runner starts it (node/io/runner/sandbox/child.h) in DIR/net with three descriptors; options follow the
-// name of the process:
-//   --listen ADDR:PORT      repeated; see listen.h
-//   --advertise ADDR[:PORT] repeated; numeric
-//   --seed ADDR:PORT        repeated; where others may be reached
-//   --beacon no             never calls out to all machines of a link
-// It confines itself before its first thread and its first socket. Then: keys, store, import, addresses,
-// EVENT_BOOT, what is stored, and only then runner, clients and peers are listened to. It ends when the
-// runner closes its socket or sends SIGTERM, and settles what was handed to the store before it does.
+// The runner starts it (node/io/runner/sandbox/child.h) in DIR/net with three descriptors. Options follow the
+// process name:
+//     --listen ADDR:PORT      repeatable; see listen.h
+//     --advertise ADDR[:PORT] repeatable; numeric
+//     --seed ADDR:PORT        repeatable; address of another node
+//     --beacon no             disables multicast discovery
+// The process enters its sandbox before it creates any thread or socket. Startup order: keys, store, import,
+// addresses, EVENT_BOOT, stored records. Only then does it read from the runner, clients and peers. It exits
+// when the runner closes its socket or sends SIGTERM, after committing pending store writes.
 #ifndef NODE_IO_DAEMON_H
 #define NODE_IO_DAEMON_H
 

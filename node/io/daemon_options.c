@@ -21,14 +21,16 @@ static bool add(const struct list *list, const char *text, struct daemon_options
     }
     if (!address_parse(text, list->default_port, &list->addresses[*list->count])) {
         snprintf(options->why, sizeof options->why,
-                 "%s %.100s: not a numeric address, as 192.0.2.1:5289 or [::1]:5289", list->option, text);
+                 "%s %.100s: expected a numeric address such as 192.0.2.1:5289 or [::1]:5289", list->option,
+                 text);
         return false;
     }
     ++*list->count;
     return true;
 }
 
-// What is no list of addresses. A person's words were checked by `agent`. False: it is none of these.
+// Parses an option other than an address list. Returns false if it is unknown or invalid. The `agent` command
+// has already validated user input.
 static bool read_other(const char *option, const char *text, struct daemon_options *options)
 {
     if (strcmp(option, "--beacon") == 0)
@@ -64,7 +66,7 @@ bool daemon_options_parse(const char *const *words, size_t count, struct daemon_
         if (i + 1 < count && read_other(words[i], words[i + 1], options))
             continue;
         if (!list || i + 1 == count) {
-            snprintf(options->why, sizeof options->why, "the network process does not know the option %.100s",
+            snprintf(options->why, sizeof options->why, "unknown option %.100s for the network process",
                      words[i]);
             return false;
         }

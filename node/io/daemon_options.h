@@ -1,4 +1,4 @@
-// daemon_options.h - what the runner tells the network process on its command line; see daemon.h.
+// daemon_options.h - parses the command line that the runner passes to the network process (see daemon.h).
 #ifndef NODE_IO_DAEMON_OPTIONS_H
 #define NODE_IO_DAEMON_OPTIONS_H
 
@@ -7,20 +7,20 @@
 #include "proto/resources.h"
 
 struct daemon_options {
-    struct listen_wish wish;
+    struct listen_config wish;
     struct address seeds[LIMIT_ADDRESS_COUNT_MAX];
     size_t seed_count;
     bool has_no_beacon;
-    bool has_guests;     // node/io/control_server.h
-    struct address http; // zeroes: none is served
-    struct gate gate;    // its names
+    bool has_guests;     // other users may connect; see node/io/control_server.h
+    struct address http; // HTTP listen address, or all zero if HTTP is disabled
+    struct gate gate;    // accepted HTTP host names
     struct resources_item resources[RESOURCES_COUNT_MAX];
     size_t resource_count;
-    const char *discipline; // one of the words; NULL: none
-    char why[256];          // one line for people when they are refused
+    const char *discipline; // value of --queue (borrowed), or NULL if not given
+    char why[256];          // error message if parsing fails
 };
 
-// `words` begin with the first option.
+// Parses `words`, which start at the first option. Returns false and sets `options->why` on error.
 bool daemon_options_parse(const char *const *words, size_t count, struct daemon_options *options) WARN_UNUSED;
 
 #endif

@@ -1,20 +1,20 @@
-// feed.h - where the rooms of the shell put what happened; the daemon hands it to the core.
+// feed.h - the callback through which I/O modules deliver events to the core.
 //
-// A room fills in `kind` and `is`; the time is the feed's business. What the event points to need live
-// for the call only. Never called from within a room's own functions, only from the loop: a failure
-// that shows while an effect is performed is told from the loop afterwards.
+// A module fills in `kind` and `is`; the feed adds the timestamps. Data that the event points to must stay
+// valid only during the call. Modules call the feed only from event loop callbacks, never from their public
+// functions, so a failure during an effect is reported later from the loop.
 #ifndef NODE_IO_FEED_H
 #define NODE_IO_FEED_H
 
 #include "node/core/event.h"
 
 struct feed {
-    void (*take)(struct feed *feed, struct event *event);
+    void (*deliver)(struct feed *feed, struct event *event);
 };
 
 static inline void feed_event(struct feed *feed, struct event *event)
 {
-    feed->take(feed, event);
+    feed->deliver(feed, event);
 }
 
 #endif

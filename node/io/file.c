@@ -48,13 +48,13 @@ int file_write(int file, struct bytes content)
     return 0;
 }
 
-bool file_is_there(int directory, const char *name)
+bool file_exists(int directory, const char *name)
 {
     struct stat status;
     return fstatat(directory, name, &status, AT_SYMLINK_NOFOLLOW) == 0;
 }
 
-int file_open_holding(struct bytes content, bool is_kept_in_exec)
+int file_open_memfd(struct bytes content, bool is_kept_in_exec)
 {
     int file = memfd_create("katydid", is_kept_in_exec ? 0 : MFD_CLOEXEC);
     if (file >= 0 && content.size && pwrite(file, content.data, content.size, 0) != (ssize_t)content.size) {
@@ -64,7 +64,7 @@ int file_open_holding(struct bytes content, bool is_kept_in_exec)
     return file;
 }
 
-int file_make_above(const char *path, mode_t mode)
+int file_make_parents(const char *path, mode_t mode)
 {
     char above[PATH_MAX];
     if (strlen(path) >= sizeof above)

@@ -1,4 +1,4 @@
-// file.h - what command line and agent both do with plain files. Errors are -errno.
+// file.h - file helpers shared by the CLI and the agent. Errors are returned as -errno.
 #ifndef NODE_IO_FILE_H
 #define NODE_IO_FILE_H
 
@@ -6,17 +6,17 @@
 
 #include "proto/bytes.h"
 
-// Appends all that is left to read, but stops once `out` is larger than `size_max`: that is no error here.
+// Appends the rest of the file to `out`. Stops without an error once `out` exceeds `size_max`.
 int file_read(int file, size_t size_max, struct buffer *out);
-int file_load(const char *path, size_t size_max, struct buffer *out); // the same by its name
+int file_load(const char *path, size_t size_max, struct buffer *out); // file_read by path
 // Reads the start of a small file, such as one in /proc, as a string of less than `size` bytes. `flags` are
 // added to those of openat. Returns `out`, which is "" if the file cannot be read.
 char *file_read_text(int directory, const char *path, int flags, char *out, size_t size);
-int file_write(int file, struct bytes content) WARN_UNUSED; // all of it, also after a short write
-bool file_is_there(int directory, const char *name);        // a link counts, wherever it leads
-// A file in memory that holds this, to be read from its start. Its descriptor, or -1 and errno.
-int file_open_holding(struct bytes content, bool is_kept_in_exec) WARN_UNUSED;
-// Makes the folders above `path` that are missing.
-int file_make_above(const char *path, mode_t mode) WARN_UNUSED;
+int file_write(int file, struct bytes content) WARN_UNUSED; // writes all bytes, retrying short writes
+bool file_exists(int directory, const char *name);          // does not follow symbolic links
+// Creates a memfd with `content`, positioned at offset 0. Returns its descriptor, or -1 with errno set.
+int file_open_memfd(struct bytes content, bool is_kept_in_exec) WARN_UNUSED;
+// Creates the missing parent directories of `path`.
+int file_make_parents(const char *path, mode_t mode) WARN_UNUSED;
 
 #endif

@@ -11,7 +11,7 @@
 #include "proto/bytes.h"
 
 struct file_update {
-    // Set by the caller; all else must be zero.
+    // The caller sets the next four fields and zeroes the rest.
     int directory;    // borrowed; or AT_FDCWD
     const char *path; // borrowed; may contain slashes only with AT_FDCWD
     // No other process writes this file, so the temporary file is PATH.new and crashes leave at most one.
@@ -28,7 +28,7 @@ struct file_update {
 int file_update_begin(struct file_update *update) WARN_UNUSED;
 // If `error` is 0, syncs the file and puts it in place. Otherwise removes it and returns `error`.
 int file_update_finish(struct file_update *update, int error) WARN_UNUSED;
-// All steps at once. A `user` of (uid_t)-1 keeps the default owner and group.
+// Creates, writes and installs the file in one call. A `user` of (uid_t)-1 keeps the default owner and group.
 int file_update_write(struct file_update *update, struct bytes content, mode_t mode, uid_t user,
                       gid_t group) WARN_UNUSED;
 

@@ -1,8 +1,8 @@
-// gap.h - how much longer than asked was the loop away? A stopped or suspended machine does not know it
-// slept.
+// gap.h - detects that the process was stopped or the machine suspended, by measuring how late the event loop
+// wakes up.
 //
-// Before the loop sleeps it notes when it wants to be awake again, on CLOCK_BOOTTIME, which counts
-// through a suspend; when it is awake it compares. Ordinary lag is a few milliseconds.
+// Before the loop sleeps, it records its planned wake-up time on CLOCK_BOOTTIME, which advances during
+// suspend. After waking it compares that with the actual time. Normal lag is a few milliseconds.
 #ifndef NODE_IO_GAP_H
 #define NODE_IO_GAP_H
 
@@ -12,19 +12,20 @@
 #include <uv.h>
 
 struct gap {
-    uint64_t wake_ns; // when the loop should be awake again
+    uint64_t wake_ns; // planned wake-up time, on CLOCK_BOOTTIME
     bool is_set;
 };
 
-// How long the loop sleeps at most: until this timer of it. What uv_backend_timeout says is less, and wrong,
-// whenever a descriptor was started or stopped since the last sleep (libuv 1.43 and later: 0).
+// Returns the time until the heartbeat timer fires, which bounds the loop's sleep. uv_backend_timeout is
+// unsuitable: since libuv 1.43 it returns 0 if a descriptor was started or stopped since the last sleep.
 uint64_t gap_until_ms(const uv_timer_t *beat);
-// About to sleep, until `wake_ns` at most.
+// Records that the loop is about to sleep until `wake_ns` at the latest.
 void gap_sleep(struct gap *gap, uint64_t wake_ns);
-// About to work on what comes next. Milliseconds beyond what was asked, since the last sleep or, without
-// one in between, since the last call.
+// Returns how many ms late the loop is, relative to the planned wake-up or, if it has not slept since, to the
+// previous call. Call before handling each event.
 uint64_t gap_wake(struct gap *gap, uint64_t boottime_ns);
-// What it did took so much computing (not waiting): however long, that is no sleep.
+// Excludes `computed_ns` of CPU time from the next gap, so that slow processing is not mistaken for a
+// suspend.
 void gap_work(struct gap *gap, uint64_t computed_ns);
 
 #endif

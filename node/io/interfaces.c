@@ -8,24 +8,24 @@
 
 #include "node/io/clock.h"
 
-static void tell(uv_timer_t *timer)
+static void notify(uv_timer_t *timer)
 {
     struct interfaces *interfaces = timer->data;
-    interfaces->told_ms = clock_now_ms();
+    interfaces->notified_ms = clock_now_ms();
     interfaces->changed(interfaces);
 }
 
-static void tell_soon(struct interfaces *interfaces)
+static void notify_soon(struct interfaces *interfaces)
 {
-    uint64_t now_ms = clock_now_ms(), next_ms = interfaces->told_ms + INTERFACES_AGAIN_MS;
-    uint64_t wait_ms = interfaces->told_ms && next_ms > now_ms ? next_ms - now_ms : 0;
+    uint64_t now_ms = clock_now_ms(), next_ms = interfaces->notified_ms + INTERFACES_AGAIN_MS;
+    uint64_t wait_ms = interfaces->notified_ms && next_ms > now_ms ? next_ms - now_ms : 0;
     if (!uv_is_active((uv_handle_t *)&interfaces->timer))
-        uv_timer_start(&interfaces->timer, tell, MAX_OF(wait_ms, (uint64_t)INTERFACES_SETTLE_MS), 0);
+        uv_timer_start(&interfaces->timer, notify, MAX_OF(wait_ms, (uint64_t)INTERFACES_SETTLE_MS), 0);
 }
 
-// What the messages say is not read: all that counts is that there were any. When the kernel had to drop
-// some, the read fails once, which says the same.
-static void heard(uv_poll_t *poll, int status, int events)
+// Drains the netlink socket without parsing the messages. A read error caused by dropped messages also counts
+// as a change.
+static void on_readable(uv_poll_t *poll, int status, int events)
 {
     struct interfaces *interfaces = poll->data;
     char message[8192];
@@ -34,7 +34,7 @@ static void heard(uv_poll_t *poll, int status, int events)
         return;
     while (recv(interfaces->socket, message, sizeof message, MSG_DONTWAIT) > 0)
         continue;
-    tell_soon(interfaces);
+    notify_soon(interfaces);
 }
 
 static int open_socket(void)
@@ -50,14 +50,14 @@ static int open_socket(void)
 
 void interfaces_open(struct interfaces *interfaces, uv_loop_t *loop)
 {
-    interfaces->told_ms = 0;
+    interfaces->notified_ms = 0;
     interfaces->poll.data = interfaces->timer.data = interfaces;
     uv_timer_init(loop, &interfaces->timer);
     interfaces->socket = open_socket();
     if (interfaces->socket >= 0 && (uv_poll_init(loop, &interfaces->poll, interfaces->socket) ||
-                                    uv_poll_start(&interfaces->poll, UV_READABLE, heard)))
+                                    uv_poll_start(&interfaces->poll, UV_READABLE, on_readable)))
         abort();
-    tell_soon(interfaces);
+    notify_soon(interfaces);
 }
 
 static void close_socket(uv_handle_t *poll)

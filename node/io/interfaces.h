@@ -1,9 +1,9 @@
-// interfaces.h - says when the addresses of this machine may have changed: DHCP, a VPN, a cable.
+// interfaces.h - reports possible changes of the machine's IP addresses (DHCP, VPN, cable), using
+// rtnetlink(7).
 //
-// The kernel tells of interfaces and their addresses on a netlink socket (rtnetlink(7)). Whoever renumbers a
-// machine does it in several steps, so the answer to the first waits a moment for the others; later ones come
-// at most once a second, so that an interface that flaps costs the fleet little. What the addresses are is
-// read anew by whoever is told (node/io/listen.h).
+// An address change takes several steps, so notifications are debounced: the first is delayed briefly, and
+// later ones come at most once per second. That limits the cost of a flapping interface. The callback must
+// read the addresses itself (node/io/listen.h).
 #ifndef NODE_IO_INTERFACES_H
 #define NODE_IO_INTERFACES_H
 
@@ -19,13 +19,13 @@ enum {
 struct interfaces {
     uv_poll_t poll;
     uv_timer_t timer;
-    int socket; // -1: this kernel has no netlink
-    uint64_t told_ms;
-    void (*changed)(struct interfaces *interfaces); // from the loop
+    int socket; // netlink socket, or -1 if unavailable
+    uint64_t notified_ms;
+    void (*changed)(struct interfaces *interfaces); // called from the event loop
 };
 
-// From here on nothing is missed; `changed` is called for the first time soon after the loop begins. Where
-// there is no netlink only that call comes. `changed` is set by the caller.
+// Starts monitoring. The caller sets `changed` first. It is called once shortly after the loop starts and
+// then, if netlink is available, after each change.
 void interfaces_open(struct interfaces *interfaces, uv_loop_t *loop);
 void interfaces_close(struct interfaces *interfaces);
 

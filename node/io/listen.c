@@ -14,7 +14,8 @@ enum { PORT_TRIES = 8 };
 static const struct address any4 = {.ip_size = 4, .port = SOCKET_PORT_DEFAULT};
 static const struct address any6 = {.ip_size = 16, .port = SOCKET_PORT_DEFAULT};
 
-// The kernel picks a free port for streams; that of datagrams may be taken, then another is picked.
+// Binds TCP and UDP on one port. For port 0 the kernel picks the TCP port; if that UDP port is in use, tries
+// another.
 static int bind_both(const struct address *address, struct tcp *tcp, struct udp *udp,
                      struct listen_result *result)
 {
@@ -34,8 +35,8 @@ static int bind_both(const struct address *address, struct tcp *tcp, struct udp 
     return error;
 }
 
-// The port of this node's process before, where it asks for any and that one is free.
-static bool bind_again(const struct listen_wish *wish, size_t index, struct tcp *tcp, struct udp *udp,
+// For a listen address with port 0, tries the port of the previous process. Returns true on success.
+static bool bind_again(const struct listen_config *wish, size_t index, struct tcp *tcp, struct udp *udp,
                        struct listen_result *result)
 {
     if (index >= wish->before_count || wish->listen[index].port)
@@ -52,11 +53,11 @@ static const char *reason_of(int error)
 {
     switch (error) {
     case UV_EADDRINUSE:
-        return "another program has this address; end it, or choose another with --listen";
+        return "address already in use; stop the other program, or choose another address with --listen";
     case UV_EADDRNOTAVAIL:
         return "this machine has no such address";
     case UV_EACCES:
-        return "no right to take this port";
+        return "permission denied for this port";
     case UV_EAFNOSUPPORT:
         return "this machine has no IPv6";
     default:
@@ -76,7 +77,7 @@ static bool bind_one(const struct address *address, struct tcp *tcp, struct udp 
     return false;
 }
 
-static bool bind_all(const struct listen_wish *wish, struct tcp *tcp, struct udp *udp,
+static bool bind_all(const struct listen_config *wish, struct tcp *tcp, struct udp *udp,
                      struct listen_result *result)
 {
     if (!wish->listen_count)
@@ -87,14 +88,15 @@ static bool bind_all(const struct listen_wish *wish, struct tcp *tcp, struct udp
     return true;
 }
 
-static void add_reached(struct listen_result *result, const struct address *address)
+static void add_advertised(struct listen_result *result, const struct address *address)
 {
-    if (result->reached_count < LIMIT_ADDRESS_COUNT_MAX &&
-        !address_is_among(address, result->reached, result->reached_count))
-        result->reached[result->reached_count++] = *address;
+    if (result->advertised_count < LIMIT_ADDRESS_COUNT_MAX &&
+        !address_is_among(address, result->advertised, result->advertised_count))
+        result->advertised[result->advertised_count++] = *address;
 }
 
-// The addresses of this machine that stand for a wildcard: of the same family, local ones only on demand.
+// Advertises the interface addresses of the wildcard's family: the local ones if `local` is set, otherwise
+// the non-local ones.
 static void add_interfaces(struct listen_result *result, const struct address *wildcard, bool local)
 {
     uv_interface_address_t *interfaces;
@@ -107,19 +109,19 @@ static void add_interfaces(struct listen_result *result, const struct address *w
             address.ip_size != wildcard->ip_size || socket_is_local(&address) != local)
             continue;
         address.port = wildcard->port;
-        add_reached(result, &address);
+        add_advertised(result, &address);
     }
     uv_free_interface_addresses(interfaces, count);
 }
 
-static void find_reached(const struct listen_wish *wish, struct listen_result *result)
+static void find_advertised(const struct listen_config *wish, struct listen_result *result)
 {
-    result->reached_count = 0;
+    result->advertised_count = 0;
     for (size_t i = 0; i < wish->advertise_count; i++) {
         struct address address = wish->advertise[i];
         if (address.port == 0)
             address.port = result->bound[0].port;
-        add_reached(result, &address);
+        add_advertised(result, &address);
     }
     if (wish->advertise_count)
         return;
@@ -127,37 +129,37 @@ static void find_reached(const struct listen_wish *wish, struct listen_result *r
         if (socket_is_wildcard(&result->bound[i]))
             add_interfaces(result, &result->bound[i], false);
         else
-            add_reached(result, &result->bound[i]);
-    if (!result->reached_count) // a machine by itself still talks to itself
+            add_advertised(result, &result->bound[i]);
+    if (!result->advertised_count) // without a network, fall back to local addresses
         add_interfaces(result, &result->bound[0], true);
 }
 
-bool listen_bind(const struct listen_wish *wish, struct tcp *tcp, struct udp *udp,
+bool listen_bind(const struct listen_config *wish, struct tcp *tcp, struct udp *udp,
                  struct listen_result *ret_result)
 {
     *ret_result = (struct listen_result){0};
     if (!bind_all(wish, tcp, udp, ret_result))
         return false;
-    find_reached(wish, ret_result);
+    find_advertised(wish, ret_result);
     return true;
 }
 
-bool listen_follow(const struct listen_wish *wish, struct listen_result *result)
+bool listen_refresh(const struct listen_config *wish, struct listen_result *result)
 {
     struct listen_result now = *result;
     bool is_new = false, is_reached = false;
-    find_reached(wish, &now);
-    for (size_t i = 0; i < now.reached_count; i++) {
-        is_new |= i >= result->reached_count || !address_equal(&now.reached[i], &result->reached[i]);
-        is_reached |= !socket_is_local(&now.reached[i]);
+    find_advertised(wish, &now);
+    for (size_t i = 0; i < now.advertised_count; i++) {
+        is_new |= i >= result->advertised_count || !address_equal(&now.advertised[i], &result->advertised[i]);
+        is_reached |= !socket_is_local(&now.advertised[i]);
     }
-    if (!is_reached || (!is_new && now.reached_count == result->reached_count))
+    if (!is_reached || (!is_new && now.advertised_count == result->advertised_count))
         return false;
     *result = now;
     return true;
 }
 
-void listen_say(const struct listen_result *result)
+void listen_log(const struct listen_result *result)
 {
     char text[LIMIT_ADDRESS_COUNT_MAX * (ADDRESS_TEXT_ROOM + 2)] = "";
     size_t used = 0;
@@ -166,12 +168,12 @@ void listen_say(const struct listen_result *result)
         address_print(&result->bound[i], address);
         used += (size_t)snprintf(text + used, sizeof text - used, "%s%s", i ? ", " : "", address);
     }
-    notice_say(EFFECT_INFO, "listening on %s", text);
+    notice_log(EFFECT_INFO, "listening on %s", text);
 }
 
-// --- addresses kept in DIR/net ---
+// --- addresses saved in DIR/net ---
 
-void listen_load_ports(int directory, struct listen_wish *wish)
+void listen_load_ports(int directory, struct listen_config *wish)
 {
     char text[LIMIT_ADDRESS_COUNT_MAX * ADDRESS_TEXT_ROOM + 1], *line;
     char *rest = file_read_text(directory, "ports", O_NOFOLLOW, text, sizeof text);
@@ -183,7 +185,7 @@ void listen_load_ports(int directory, struct listen_wish *wish)
     }
 }
 
-static bool leaves_a_port_open(const struct listen_wish *wish)
+static bool has_dynamic_port(const struct listen_config *wish)
 {
     for (size_t i = 0; i < wish->listen_count; i++)
         if (wish->listen[i].port == 0)
@@ -191,10 +193,10 @@ static bool leaves_a_port_open(const struct listen_wish *wish)
     return false;
 }
 
-void listen_save_ports(int directory, const struct listen_wish *wish, const struct listen_result *result)
+void listen_save_ports(int directory, const struct listen_config *wish, const struct listen_result *result)
 {
     CLEANUP(buffer_deinit) struct buffer text = {0};
-    if (!leaves_a_port_open(wish))
+    if (!has_dynamic_port(wish))
         return;
     for (size_t i = 0; i < result->bound_count; i++) {
         char line[ADDRESS_TEXT_ROOM];
@@ -207,14 +209,14 @@ void listen_save_ports(int directory, const struct listen_wish *wish, const stru
     if (file >= 0)
         close(file);
     if (!is_written)
-        notice_say(EFFECT_WARNING, "DIR/net/ports cannot be written: the next process may have another port");
+        notice_log(EFFECT_WARNING, "cannot write DIR/net/ports; the port may change after a restart");
 }
 
-size_t listen_load_seeds(int directory, struct address *ret_seeds, size_t room)
+size_t listen_load_seeds(int directory, struct address *ret_seeds, size_t capacity)
 {
     char text[4096], *rest = file_read_text(directory, "seeds", O_NOFOLLOW, text, sizeof text), *line;
     size_t count = 0;
-    while (count < room && (line = strsep(&rest, "\r\n")))
+    while (count < capacity && (line = strsep(&rest, "\r\n")))
         count += address_parse(line, SOCKET_PORT_DEFAULT, &ret_seeds[count]);
     return count;
 }

@@ -1,46 +1,48 @@
-// listen.h - the addresses a node listens on, and those it tells others.
+// listen.h - binds the node's listen addresses and determines the addresses that it advertises.
 //
-// Each address is bound for datagrams and streams alike, on one port. Without any it is 0.0.0.0 and [::],
-// the latter only where the machine has IPv6. Port 0 is the one this node had before, else a free one: a new
-// process after a crash is reached where the others know it. Where others reach a node that listens on all
-// addresses changes with the machine's; node/io/interfaces.h says when to look.
+// Each address is bound for UDP and TCP on the same port. The default is 0.0.0.0, plus [::] if the machine
+// has IPv6. Port 0 reuses the previous port if possible, so that peers still reach the node after a crash;
+// otherwise it picks a free one. With a wildcard address, the advertised addresses follow the machine's
+// interfaces (node/io/interfaces.h).
 #ifndef NODE_IO_LISTEN_H
 #define NODE_IO_LISTEN_H
 
 #include "node/io/tcp.h"
 #include "node/io/udp.h"
 
-struct listen_wish {
+struct listen_config {
     struct address listen[LIMIT_ADDRESS_COUNT_MAX];
     size_t listen_count;
-    struct address advertise[LIMIT_ADDRESS_COUNT_MAX]; // port 0: the one listened on
+    struct address advertise[LIMIT_ADDRESS_COUNT_MAX]; // port 0 means the listening port
     size_t advertise_count;
-    struct address before[LIMIT_ADDRESS_COUNT_MAX]; // what was bound last time, in the same order
+    // Addresses bound by the previous process, in the same order
+    struct address before[LIMIT_ADDRESS_COUNT_MAX];
     size_t before_count;
 };
 
 struct listen_result {
     struct address bound[LIMIT_ADDRESS_COUNT_MAX];
     size_t bound_count;
-    struct address reached[LIMIT_ADDRESS_COUNT_MAX]; // what others are told
-    size_t reached_count;
-    char why[256]; // one line for people when it failed
+    struct address advertised[LIMIT_ADDRESS_COUNT_MAX]; // addresses advertised to other nodes
+    size_t advertised_count;
+    char why[256]; // error message if binding fails
 };
 
-// False with `why` when an address cannot be had.
-bool listen_bind(const struct listen_wish *wish, struct tcp *tcp, struct udp *udp,
+// Binds all configured addresses. Returns false and sets `why` on failure.
+bool listen_bind(const struct listen_config *wish, struct tcp *tcp, struct udp *udp,
                  struct listen_result *ret_result) WARN_UNUSED;
-void listen_say(const struct listen_result *result); // in the log: what is bound
-// Reads the addresses of this machine anew, for what is bound to all of them. True when others have to be
-// told of a change. A machine without a network keeps the addresses it had: it may get them back.
-bool listen_follow(const struct listen_wish *wish, struct listen_result *result) WARN_UNUSED;
+void listen_log(const struct listen_result *result); // logs the bound addresses
+// Recomputes the advertised addresses from the machine's interfaces. Returns true if they changed. A machine
+// that has lost its network keeps the old addresses, since it may get them back.
+bool listen_refresh(const struct listen_config *wish, struct listen_result *result) WARN_UNUSED;
 
-// DIR/net/ports holds what was bound, one address a line, in the order of --listen. It is a hint and no more:
-// a file that is missing, damaged or of another order costs a new port.
-void listen_load_ports(int directory, struct listen_wish *wish);
-// Only where the wish leaves a port to the kernel.
-void listen_save_ports(int directory, const struct listen_wish *wish, const struct listen_result *result);
-// Where its inviter was reached: DIR/net/seeds, a numeric address a line. At most `room`; returns how many.
-size_t listen_load_seeds(int directory, struct address *ret_seeds, size_t room);
+// Loads the previously bound addresses from DIR/net/ports (one per line, in --listen order). The file is only
+// a hint: if it is missing, corrupt or in another order, the node gets a new port.
+void listen_load_ports(int directory, struct listen_config *wish);
+// Saves the bound addresses to DIR/net/ports if any listen address has port 0.
+void listen_save_ports(int directory, const struct listen_config *wish, const struct listen_result *result);
+// Loads at most `capacity` addresses of the inviting node from DIR/net/seeds (one per line). Returns their
+// number.
+size_t listen_load_seeds(int directory, struct address *ret_seeds, size_t capacity);
 
 #endif

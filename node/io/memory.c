@@ -8,37 +8,39 @@
 #include <unistd.h>
 
 enum {
-    MAPPED_SIZE = 64 * 1024, // blocks from this size on are mappings
-    KEPT_SIZE = 64 * 1024,   // free at the end of the heap
-    CODE_FIRST_BEATS = 20,   // the start is over
+    MAPPED_SIZE = 64 * 1024, // blocks of this size or larger use mmap
+    KEPT_SIZE = 64 * 1024,   // free space retained at the top of the heap
+    CODE_FIRST_BEATS = 20,   // seconds until the first release, when startup is over
     CODE_AGAIN_BEATS = 60,
-    STACK_KEPT_SIZE = 4 * 1024, // for the calls that let go of the rest
+    STACK_KEPT_SIZE = 4 * 1024, // stack retained for the madvise call itself
     STACK_LEFT_SIZE = 64 * 1024,
 };
 
 void memory_prepare(void)
 {
-#ifdef __GLIBC__ // others give memory back by themselves
+#ifdef __GLIBC__ // other C libraries release memory by default
     mallopt(M_ARENA_MAX, 1);
     mallopt(M_MMAP_THRESHOLD, MAPPED_SIZE);
     mallopt(M_TRIM_THRESHOLD, KEPT_SIZE);
 #endif
 }
 
-void memory_give_back(void)
+void memory_trim(void)
 {
 #ifdef __GLIBC__
     malloc_trim(KEPT_SIZE);
 #endif
 }
 
-// The first object is the program. Only pages of a file come back: one that was unpacked into memory, as on
-// routers, is known by the advice that the kernel takes for no file.
-static int let_code_go(struct dl_phdr_info *program, size_t size, void *context)
+// Releases the read-only pages of the executable, the first object listed. Skips anonymous memory (an
+// executable unpacked into RAM, as on routers), which could not be reloaded. MADV_WIPEONFORK detects it,
+// because that call fails on file mappings.
+static int release_code(struct dl_phdr_info *program, size_t size, void *context)
 {
     (void)size, (void)context;
     const uintptr_t page = (uintptr_t)sysconf(_SC_PAGESIZE);
-    for (size_t i = program->dlpi_phnum; i-- > 0;) { // the first holds this table
+    // Go backwards, because the first segment contains this table
+    for (size_t i = program->dlpi_phnum; i-- > 0;) {
         const ElfW(Phdr) *segment = &program->dlpi_phdr[i];
         uintptr_t at = program->dlpi_addr + segment->p_vaddr, start = (at + page - 1) & ~(page - 1),
                   end = (at + segment->p_filesz) & ~(page - 1);
@@ -50,8 +52,8 @@ static int let_code_go(struct dl_phdr_info *program, size_t size, void *context)
     return 1;
 }
 
-// What deeper calls have left. The kernel keeps far more than that free below a stack.
-static void let_stack_go(void)
+// Releases stack pages left by deeper calls. The kernel reserves much more than this range below the stack.
+static void release_stack(void)
 {
     const uintptr_t page = (uintptr_t)sysconf(_SC_PAGESIZE);
     uintptr_t end = ((uintptr_t)__builtin_frame_address(0) - STACK_KEPT_SIZE) & ~(page - 1);
@@ -63,6 +65,6 @@ void memory_beat(void)
     static unsigned beat_count;
     if (++beat_count % CODE_AGAIN_BEATS != CODE_FIRST_BEATS)
         return;
-    let_stack_go();
-    (void)dl_iterate_phdr(let_code_go, NULL);
+    release_stack();
+    (void)dl_iterate_phdr(release_code, NULL);
 }

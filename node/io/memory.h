@@ -1,19 +1,18 @@
-// memory.h - how a process of the agent holds memory: as little as it can while it has nothing to do.
+// memory.h - minimizes the resident memory of an idle agent process.
 //
-// The C library keeps freed memory for later and a heap for each thread, and clears what it hands out. An
-// agent is idle nearly always, and a small device runs it beside other things: so there is one heap, large
-// blocks (buffers of the loop) are mappings of their own, whose pages cost nothing until they are used,
-// and what was freed is given back.
+// By default malloc caches freed memory and keeps one heap per thread. The agent is nearly always idle and
+// may share a small device, so it uses a single heap and trims freed memory. Large blocks, such as I/O
+// buffers, are separate mappings whose pages cost nothing until touched.
 //
-// Most of the program is needed once, or seldom, yet each page of it that was ever near a used one stays
-// mapped. So all are let go now and then: they remain in the kernel's cache, as the first that it takes when
-// memory is short, and those in use are mapped again. In the packages these lie together (tools/check-idle).
+// Most code runs once or rarely, but its pages and their neighbours stay mapped. Code pages are therefore
+// released periodically. They remain in the page cache, where the kernel reclaims them first, and fault back
+// in when used. Packaged builds group the hot code together (tools/check-idle).
 #ifndef NODE_IO_MEMORY_H
 #define NODE_IO_MEMORY_H
 
-void memory_prepare(void); // first thing in a process, before there are threads
-// Gives back what is free; from any thread. Worth it once after a busy time, not each second.
-void memory_give_back(void);
-void memory_beat(void); // each second, by the main thread
+void memory_prepare(void); // tunes malloc; call at startup, before creating threads
+// Returns free heap memory to the kernel. Thread-safe. Call it after a burst of work, not periodically.
+void memory_trim(void);
+void memory_beat(void); // call once per second from the main thread
 
 #endif

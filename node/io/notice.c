@@ -25,21 +25,22 @@ static const char *prefix_of(enum effect_level level, bool for_journal)
     return "";
 }
 
-// The length of the UTF-8 sequence at `text`, 0 when it is none or steers a terminal (C0, C1, DEL).
+// Returns the length of the UTF-8 sequence at `text`, or 0 if it is invalid or a control character (C0, C1,
+// DEL).
 static size_t printable_size(const char *text, size_t size)
 {
     const uint8_t *bytes = (const uint8_t *)text;
     size_t length = name_character_size(bytes_of(text, size));
-    bool steers = bytes[0] < 0x20 || bytes[0] == 0x7f || (length && bytes[0] == 0xc2 && bytes[1] < 0xa0);
-    return steers ? 0 : length;
+    bool is_control = bytes[0] < 0x20 || bytes[0] == 0x7f || (length && bytes[0] == 0xc2 && bytes[1] < 0xa0);
+    return is_control ? 0 : length;
 }
 
 size_t notice_format(enum effect_level level, bool for_journal, const char *text, char out[NOTICE_SIZE_MAX])
 {
-    const size_t room = NOTICE_SIZE_MAX - 8; // for one more character, the newline and a zero
+    const size_t limit = NOTICE_SIZE_MAX - 8; // leaves space for one more character, the newline and NUL
     size_t length = strlen(text);
     size_t used = (size_t)snprintf(out, NOTICE_SIZE_MAX, "%s", prefix_of(level, for_journal));
-    while (length && used < room) {
+    while (length && used < limit) {
         size_t size = printable_size(text, length);
         if (size) {
             memcpy(out + used, text, size);
@@ -55,7 +56,7 @@ size_t notice_format(enum effect_level level, bool for_journal, const char *text
     return used;
 }
 
-// $JOURNAL_STREAM is "device:inode" of the journal's pipe; a redirected standard error is another.
+// Returns true if standard error goes to the systemd journal, whose "device:inode" is in $JOURNAL_STREAM.
 static bool is_journal(void)
 {
     unsigned long long device, inode;
@@ -65,8 +66,8 @@ static bool is_journal(void)
            fstat(STDERR_FILENO, &status) == 0 && status.st_dev == device && status.st_ino == inode;
 }
 
-// O_NONBLOCK belongs to what was opened, not to the descriptor, and the shell that started us has the same
-// open: so it is opened a second time.
+// Reopens standard error, because O_NONBLOCK applies to the open file description, which the parent shell
+// shares.
 void notice_prepare(void)
 {
     struct stat status;
@@ -74,7 +75,7 @@ void notice_prepare(void)
         return;
     int fd = open("/proc/self/fd/2", O_WRONLY | O_NONBLOCK | O_NOCTTY | O_CLOEXEC);
     if (fd < 0)
-        return; // somebody else's pipe: write_line looks before it writes
+        return; // probably another user's pipe; write_line polls before writing anyway
     dup2(fd, STDERR_FILENO);
     close(fd);
 }
@@ -87,20 +88,21 @@ static bool write_line(const char *line, size_t size)
     ssize_t written = send(STDERR_FILENO, line, size, MSG_DONTWAIT | MSG_NOSIGNAL);
     if (written < 0 && errno == ENOTSOCK)
         written = write(STDERR_FILENO, line, size);
-    return written >= 0 || errno != EAGAIN; // a log that cannot be written is nobody's to be told
+    return written >= 0 || errno != EAGAIN; // other errors are ignored: there is nowhere to report them
 }
 
-void notice_say(enum effect_level level, const char *format, ...)
+void notice_log(enum effect_level level, const char *format, ...)
 {
-    static _Atomic unsigned left_out; // threads say things too
+    static _Atomic unsigned dropped; // atomic because several threads log
     char text[NOTICE_SIZE_MAX], line[NOTICE_SIZE_MAX];
     FORMAT_TEXT(text, format);
     if (!write_line(line, notice_format(level, is_journal(), text, line))) {
-        left_out++;
-    } else if (left_out) {
-        snprintf(text, sizeof text, "%u lines before this one were left out: nobody read the log", left_out);
+        dropped++;
+    } else if (dropped) {
+        snprintf(text, sizeof text, "%u earlier log lines were dropped because the log was not being read",
+                 dropped);
         if (write_line(line, notice_format(EFFECT_WARNING, is_journal(), text, line)))
-            left_out = 0;
+            dropped = 0;
     }
 }
 

@@ -1,28 +1,28 @@
-// notice.h - the log of this process: one line per notice on standard error.
+// notice.h - the process log: one line per message on standard error.
 //
-// Under systemd ($JOURNAL_STREAM names our standard error) a line begins with <N>, its level in syslog's
-// numbers; elsewhere errors and warnings begin with the word. Whatever is not printable is escaped, so a
-// name or message from elsewhere can neither start a second line nor steer a terminal.
+// Under systemd (when $JOURNAL_STREAM matches stderr) each line starts with its syslog level as <N>.
+// Elsewhere, errors and warnings start with "error:" or "warning:". Unprintable characters are escaped, so
+// untrusted text cannot inject lines or terminal escape sequences.
 //
-// Nothing waits for whoever reads the log: what a full pipe or a stopped terminal does not take at once is
-// left out, and the next line that goes through is followed by how many were.
+// Logging never blocks. A line that a full pipe or a stopped terminal cannot accept is dropped, and the
+// number of dropped lines is logged after the next successful write.
 #ifndef NODE_IO_NOTICE_H
 #define NODE_IO_NOTICE_H
 
 #include "node/core/effect.h"
 
-enum { NOTICE_SIZE_MAX = 2048 }; // longer lines are cut
+enum { NOTICE_SIZE_MAX = 2048 }; // longer lines are truncated
 
-// Once in the process that is started; those it starts inherit it. From now on no write to standard error
-// waits, whoever writes. What others have open of the same pipe or terminal is left as it is.
+// Makes standard error non-blocking without affecting other users of the same pipe or terminal. Call once at
+// startup; child processes inherit the setting.
 void notice_prepare(void);
 
-void notice_say(enum effect_level level, const char *format, ...) PRINTF_LIKE(2, 3);
-// Tells the service manager how far we are, "READY=1" or "STOPPING=1": sd_notify(3) by hand. One datagram to
-// the socket $NOTIFY_SOCKET names, a path or an abstract name; without it nothing.
+void notice_log(enum effect_level level, const char *format, ...) PRINTF_LIKE(2, 3);
+// Sends "READY=1" or "STOPPING=1" to the service manager, like sd_notify(3). Does nothing unless
+// $NOTIFY_SOCKET holds a socket path or abstract name.
 void notice_service(const char *state);
 
-// The line as it is written, newline included. Returns its length.
+// Formats one log line, including the newline. Returns its length.
 size_t notice_format(enum effect_level level, bool for_journal, const char *text, char out[NOTICE_SIZE_MAX]);
 
 #endif

@@ -7,16 +7,16 @@
 #include <sys/ioctl.h>
 #include <unistd.h>
 
-enum { TURN_PIPE_COUNT = 64 }; // pipes read in one turn of the loop
+enum { TURN_PIPE_COUNT = 64 }; // pipes read per loop iteration
 
-struct output_pipe { // one of the two of a run
+struct output_pipe { // stdout or stderr of a run
     struct output_run *run;
-    int descriptor; // -1: closed
+    int descriptor; // -1 if closed
     uint8_t stream;
-    bool has_ended; // nobody writes any more
-    bool is_late;   // there was something to see while paused
-    uint64_t taken; // bytes that are out of it
-    uint64_t seen;  // position up to which it was told
+    bool has_ended; // all writers have closed the pipe
+    bool is_late;   // became readable while reading was paused
+    uint64_t taken; // bytes consumed by the runner
+    uint64_t seen;  // stream offset up to which data has been delivered
 };
 
 struct output_run {
@@ -24,10 +24,11 @@ struct output_run {
     struct output *output;
     struct run_id id;
     struct output_pipe pipes[2];
-    bool is_held; // until output_taken
+    bool is_held; // reading is suspended until output_taken
 };
 
-// Taken out of the set by hand: the runner holds the same pipe, so closing ours would leave it in.
+// Removes the pipe from the epoll set and closes it. Closing alone would not remove it, because the runner
+// holds the same pipe.
 static void close_pipe(struct output_pipe *pipe)
 {
     if (pipe->descriptor < 0)
@@ -45,7 +46,7 @@ static struct output_run **find(struct output *output, const struct run_id *id)
     return link;
 }
 
-static void forget(struct output *output, struct output_run **link)
+static void remove_run(struct output *output, struct output_run **link)
 {
     struct output_run *run = *link;
     *link = run->next;
@@ -55,20 +56,20 @@ static void forget(struct output *output, struct output_run **link)
         free(run);
         return;
     }
-    run->next = output->forgotten;
-    output->forgotten = run;
+    run->next = output->removed;
+    output->removed = run;
 }
 
-static void free_forgotten(struct output *output)
+static void free_removed(struct output *output)
 {
-    while (output->forgotten) {
-        struct output_run *run = output->forgotten;
-        output->forgotten = run->next;
+    while (output->removed) {
+        struct output_run *run = output->removed;
+        output->removed = run->next;
         free(run);
     }
 }
 
-// Tells of the end when this was the last pipe.
+// Closes the pipe, and emits the end event if it was the run's last open pipe.
 static void end_pipe(struct output_pipe *pipe)
 {
     struct output_run *run = pipe->run;
@@ -76,12 +77,12 @@ static void end_pipe(struct output_pipe *pipe)
     close_pipe(pipe);
     if (run->pipes[0].descriptor >= 0 || run->pipes[1].descriptor >= 0)
         return;
-    forget(run->output, find(run->output, &run->id));
+    remove_run(run->output, find(run->output, &run->id));
     feed_event(run->output->feed, &event);
 }
 
-// Copies what is in the pipe, from its front, into our memory. Returns how much.
-static size_t copy(const struct output *output, const struct output_pipe *pipe)
+// Copies the start of the pipe into the read buffer without consuming it. Returns the number of bytes.
+static size_t peek_pipe(const struct output *output, const struct output_pipe *pipe)
 {
     ssize_t size = tee(pipe->descriptor, output->copies[1], OUTPUT_READ_SIZE, SPLICE_F_NONBLOCK);
     for (ssize_t done = 0; done < size;) {
@@ -92,10 +93,10 @@ static size_t copy(const struct output *output, const struct output_pipe *pipe)
     return size > 0 ? (size_t)size : 0;
 }
 
-static void tell(struct output_pipe *pipe)
+static void deliver(struct output_pipe *pipe)
 {
     struct output *output = pipe->run->output;
-    size_t size = copy(output, pipe), known = (size_t)(pipe->seen - pipe->taken);
+    size_t size = peek_pipe(output, pipe), known = (size_t)(pipe->seen - pipe->taken);
     if (size <= known)
         return;
     struct event event = {
@@ -112,8 +113,9 @@ static void tell(struct output_pipe *pipe)
     feed_event(output->feed, &event);
 }
 
-// It may hold more than one look shows: then the rest is seen when the front was taken out.
-static void look(struct output_pipe *pipe)
+// Delivers new data from the pipe. Data beyond OUTPUT_READ_SIZE is delivered after the runner has consumed
+// the start.
+static void check_pipe(struct output_pipe *pipe)
 {
     int size = 0;
     if (pipe->descriptor < 0 || pipe->run->is_held)
@@ -125,12 +127,12 @@ static void look(struct output_pipe *pipe)
         size = 0;
     uint64_t until = pipe->taken + (uint64_t)size;
     if (until > pipe->seen)
-        tell(pipe);
+        deliver(pipe);
     if (pipe->has_ended && pipe->descriptor >= 0 && pipe->seen >= until)
         end_pipe(pipe);
 }
 
-// What is fed may remove any run, this one too: its pipes are closed then, its memory stays until the end.
+// Reads all ready pipes. An event handler may remove any run, so removed runs are freed only after the loop.
 static void readable(uv_poll_t *poll, int status, int events)
 {
     struct output *output = poll->data;
@@ -142,10 +144,10 @@ static void readable(uv_poll_t *poll, int status, int events)
     for (int i = 0; i < count; i++) {
         struct output_pipe *pipe = ready[i].data.ptr;
         pipe->has_ended |= (ready[i].events & (EPOLLHUP | EPOLLERR)) != 0;
-        look(pipe);
+        check_pipe(pipe);
     }
     output->is_reading = false;
-    free_forgotten(output);
+    free_removed(output);
 }
 
 static void open_pipe(struct output_run *run, size_t index, int descriptor, uint64_t taken)
@@ -156,14 +158,15 @@ static void open_pipe(struct output_run *run, size_t index, int descriptor, uint
         .run = run, .descriptor = descriptor, .stream = (uint8_t)(index + 1), .taken = taken, .seen = taken};
     if (epoll_ctl(run->output->set, EPOLL_CTL_ADD, descriptor, &event) == 0)
         return;
-    close(descriptor); // not a pipe: nothing can be read
+    close(descriptor); // not a pipe, so there is nothing to read
     pipe->descriptor = -1;
 }
 
 void output_open(struct output *output, uv_loop_t *loop, struct feed *feed)
 {
     *output = (struct output){.feed = feed, .set = epoll_create1(EPOLL_CLOEXEC)};
-    output->memory = base_resize(NULL, OUTPUT_READ_SIZE, 1); // not cleared: its pages cost nothing until used
+    // Not zeroed, so its pages cost nothing until used
+    output->memory = base_resize(NULL, OUTPUT_READ_SIZE, 1);
     output->poll.data = output;
     if (output->set < 0 || pipe2(output->copies, O_CLOEXEC | O_NONBLOCK) ||
         uv_poll_init(loop, &output->poll, output->set) || uv_poll_start(&output->poll, UV_READABLE, readable))
@@ -201,20 +204,20 @@ void output_taken(struct output *output, const struct run_id *id, const uint64_t
         run->pipes[i].seen = MAX_OF(run->pipes[i].seen, taken[i]);
     }
     for (size_t i = 0; i < COUNT_OF(run->pipes); i++)
-        look(&run->pipes[i]);
+        check_pipe(&run->pipes[i]);
     output->is_reading = false;
-    free_forgotten(output);
+    free_removed(output);
 }
 
 void output_remove(struct output *output, const struct run_id *id)
 {
     struct output_run **link = find(output, id);
     if (*link)
-        forget(output, link);
+        remove_run(output, link);
 }
 
-// The set tells again of what was not looked at.
-static void remind(const struct output *output, struct output_pipe *pipe)
+// Re-arms the edge-triggered event of a pipe that was skipped while paused.
+static void rearm(const struct output *output, struct output_pipe *pipe)
 {
     struct epoll_event event = {.events = EPOLLIN | EPOLLET, .data.ptr = pipe};
     if (pipe->is_late && pipe->descriptor >= 0)
@@ -234,7 +237,7 @@ void output_pause(struct output *output, bool paused)
     for (size_t i = 0; i < OUTPUT_SLOT_COUNT; i++)
         for (struct output_run *run = output->runs[i]; run; run = run->next)
             for (size_t k = 0; k < COUNT_OF(run->pipes); k++)
-                remind(output, &run->pipes[k]);
+                rearm(output, &run->pipes[k]);
 }
 
 static void set_closed(uv_handle_t *handle)
@@ -249,7 +252,7 @@ void output_close(struct output *output)
 {
     for (size_t i = 0; i < OUTPUT_SLOT_COUNT; i++)
         while (output->runs[i])
-            forget(output, &output->runs[i]);
+            remove_run(output, &output->runs[i]);
     uv_close((uv_handle_t *)&output->poll, set_closed);
     free(output->memory);
     output->memory = NULL;

@@ -1,15 +1,15 @@
-// output.h - reads what jobs say, from the pipes that come with STARTED and RUNNING.
+// output.h - reads job output from the pipes that arrive with STARTED and RUNNING frames.
 //
-// One look per pipe and turn of the loop, at most OUTPUT_READ_SIZE bytes, handed on as EVENT_OUTPUT and
-// never kept here. Nothing is taken out: tee(2) copies, so what is not on disk yet is still there for the
-// next process if this one dies. The runner takes it out when the core says KEPT; from then (output_hold)
-// until it has answered (output_taken) nobody looks, or the two would not count alike. While the disk lags
-// behind (output_pause) nothing is read: the pipes fill and the jobs block, as they would on a slow terminal.
-// When both pipes of a run are closed and all in them was told, EVENT_OUTPUT with `end` follows.
+// Each pipe is read once per loop iteration, up to OUTPUT_READ_SIZE bytes, and the data is delivered as
+// EVENT_OUTPUT without buffering. Reads use tee(2) and consume nothing, so output that is not yet on disk
+// survives a crash of this process. The runner consumes the data when the core sends KEPT. Reading is
+// suspended from then (output_hold) until the runner replies (output_taken), so that both agree on the
+// offsets. While the disk lags (output_pause) nothing is read, so the pipes fill and jobs block. When both
+// pipes of a run are closed and fully delivered, an EVENT_OUTPUT with `end` follows.
 //
-// The pipes are in an epoll set of their own, which is all the loop sees: a run then costs four system
-// calls beside its looks. As handles of libuv they cost fourteen, and two turns of the loop to close. It is
-// told of changes only (EPOLLET), for what was seen stays in the pipe.
+// The pipes are in a private epoll set, which costs four system calls per run besides the reads. libuv
+// handles would cost fourteen, plus two loop iterations to close. The set is edge-triggered (EPOLLET) because
+// delivered data stays in the pipe.
 #ifndef NODE_IO_OUTPUT_H
 #define NODE_IO_OUTPUT_H
 
@@ -23,25 +23,26 @@ struct output_run;
 
 struct output {
     struct feed *feed;
-    uv_poll_t poll; // of the set of all pipes
+    uv_poll_t poll; // polls the epoll set
     int set;
-    struct output_run *runs[OUTPUT_SLOT_COUNT]; // owned; by the first byte of their ids, which are hashes
-    int copies[2];                              // a pipe for copies of what is in others: read end, write end
-    struct output_run *forgotten; // owned; while reading, for what epoll told of them may be at hand
+    struct output_run *runs[OUTPUT_SLOT_COUNT]; // owned; hash table keyed by the first byte of the run id
+    int copies[2];                              // scratch pipe for tee(2): read end, write end
+    // Owned; runs removed during a read, freed afterwards because epoll events may point to them
+    struct output_run *removed;
     bool is_reading;
     bool is_paused;
-    uint8_t *memory; // owned; of the read in progress
+    uint8_t *memory; // owned; read buffer
 };
 
 void output_open(struct output *output, uv_loop_t *loop, struct feed *feed);
-// Takes the descriptors over: stdout and stderr, out of which so many bytes were taken. A run that is read
-// already has its old ones closed.
+// Starts reading a run's stdout and stderr, and takes ownership of the descriptors. `taken` is the number of
+// bytes already consumed from each. Replaces any earlier pipes of the run.
 void output_add(struct output *output, const struct run_id *run, const int descriptors[2],
                 const uint64_t taken[2]);
-// Whoever holds the pipes too is told to take something out. Unknown runs are fine, as for the next.
+// Suspends reading while the runner consumes data; output_taken resumes it. Both ignore unknown runs.
 void output_hold(struct output *output, const struct run_id *run);
 void output_taken(struct output *output, const struct run_id *run, const uint64_t taken[2]);
-// Nobody wants to hear more of it: closes its pipes without a word. Unknown runs are fine.
+// Closes a run's pipes without emitting an event. Ignores unknown runs.
 void output_remove(struct output *output, const struct run_id *run);
 void output_pause(struct output *output, bool paused);
 void output_close(struct output *output);

@@ -2,11 +2,11 @@
 
 #include <unistd.h>
 
-enum { TURN_FRAME_COUNT = 256 }; // then others are heard, however much the runner has to say
+enum { TURN_FRAME_COUNT = 256 }; // frames per loop iteration, so that the runner cannot starve other I/O
 
-static void watch(struct runner_peer *peer);
+static void update_poll(struct runner_peer *peer);
 
-static void lose(struct runner_peer *peer, const char *why)
+static void mark_lost(struct runner_peer *peer, const char *why)
 {
     if (peer->is_lost)
         return;
@@ -15,14 +15,14 @@ static void lose(struct runner_peer *peer, const char *why)
     peer->lost(peer, why);
 }
 
-// The pipes are known before the core hears of the run, so that nothing said is missed.
+// Passes a frame to the core. Registers its pipes first, so that no output is missed.
 static void deliver(struct runner_peer *peer, const struct link_delivery *delivery)
 {
     struct event event = {.kind = EVENT_FRAME, .is.frame = delivery->frame};
     if (delivery->descriptor_count == LINK_DESCRIPTOR_COUNT_MAX)
-        output_add(peer->output, &delivery->frame.run, delivery->descriptors, delivery->frame.taken);
-    if (delivery->frame.kind == FRAME_TAKEN)
-        output_taken(peer->output, &delivery->frame.run, delivery->frame.taken);
+        output_add(peer->output, &delivery->frame.run, delivery->descriptors, delivery->frame.consumed);
+    if (delivery->frame.kind == FRAME_DRAINED)
+        output_taken(peer->output, &delivery->frame.run, delivery->frame.consumed);
     else
         feed_event(peer->feed, &event);
 }
@@ -35,7 +35,8 @@ static void receive(struct runner_peer *peer)
         if (outcome == LINK_EMPTY)
             return;
         if (outcome) {
-            lose(peer, outcome == LINK_CLOSED ? "the runner is gone" : "the runner speaks nonsense");
+            mark_lost(peer,
+                      outcome == LINK_CLOSED ? "the runner has exited" : "the runner sent an invalid frame");
             return;
         }
         peer->silent_beats = 0;
@@ -43,26 +44,26 @@ static void receive(struct runner_peer *peer)
     }
 }
 
-static void ready(uv_poll_t *poll, int status, int events)
+static void on_ready(uv_poll_t *poll, int status, int events)
 {
     struct runner_peer *peer = poll->data;
     if (status < 0 || ((events & UV_WRITABLE) && link_flush(&peer->link))) {
-        lose(peer, "the runner is gone");
+        mark_lost(peer, "the runner has exited");
         return;
     }
     if (events & UV_READABLE)
         receive(peer);
-    watch(peer);
+    update_poll(peer);
 }
 
-static void watch(struct runner_peer *peer)
+static void update_poll(struct runner_peer *peer)
 {
     int events = (peer->is_reading ? UV_READABLE : 0) | (link_wants_write(&peer->link) ? UV_WRITABLE : 0);
     if (!peer->is_open || peer->is_lost || events == peer->events)
-        return; // libuv takes the descriptor out of its set and puts it in again each time
+        return; // avoid needless uv_poll_start calls, which re-register the descriptor
     peer->events = events;
     if (events)
-        uv_poll_start(&peer->poll, events, ready);
+        uv_poll_start(&peer->poll, events, on_ready);
     else
         uv_poll_stop(&peer->poll);
 }
@@ -85,17 +86,17 @@ int runner_peer_open(struct runner_peer *peer, uv_loop_t *loop, struct feed *fee
 void runner_peer_start(struct runner_peer *peer)
 {
     peer->is_reading = true;
-    watch(peer);
+    update_poll(peer);
 }
 
 void runner_peer_send(struct runner_peer *peer, const struct frame *frame)
 {
-    if (!peer->is_open || peer->is_lost || peer->trouble)
+    if (!peer->is_open || peer->is_lost || peer->error)
         return;
     int outcome = link_send(&peer->link, frame, NULL, 0);
     if (outcome)
-        peer->trouble = outcome == LINK_FULL ? "the runner does not read" : "the runner is gone";
-    watch(peer);
+        peer->error = outcome == LINK_FULL ? "the runner is not reading its socket" : "the runner has exited";
+    update_poll(peer);
 }
 
 void runner_peer_beat(struct runner_peer *peer)
@@ -105,9 +106,9 @@ void runner_peer_beat(struct runner_peer *peer)
         return;
     runner_peer_send(peer, &frame);
     if (peer->is_reading && ++peer->silent_beats > RUNNER_PEER_SILENCE_COUNT)
-        peer->trouble = "the runner is silent";
-    if (peer->trouble)
-        lose(peer, peer->trouble);
+        peer->error = "the runner is not responding";
+    if (peer->error)
+        mark_lost(peer, peer->error);
 }
 
 void runner_peer_close(struct runner_peer *peer)

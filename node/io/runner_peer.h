@@ -1,9 +1,9 @@
-// runner_peer.h - the network process's end of the socket to its runner: frames, heartbeats, silence.
+// runner_peer.h - the network process's connection to the runner: frames, heartbeats and timeout.
 //
-// A heartbeat goes out each second from the loop itself, so it stops when the loop does. When the runner
-// closes its end, speaks nonsense or is silent for RUNNER_PEER_SILENCE_COUNT beats, it is lost and this
-// process has no reason to be. Silence is counted in our own beats, not by a clock: whoever was stopped
-// together with the runner gives it time to be heard again.
+// The event loop itself sends a heartbeat every second, so heartbeats stop if the loop hangs. The connection
+// is lost, and this process exits, if the runner closes the socket, sends an invalid frame, or sends nothing
+// for RUNNER_PEER_SILENCE_COUNT heartbeats. The timeout counts our own heartbeats instead of clock time, so
+// it does not expire when both processes were suspended.
 #ifndef NODE_IO_RUNNER_PEER_H
 #define NODE_IO_RUNNER_PEER_H
 
@@ -20,27 +20,27 @@ enum {
 
 struct runner_peer {
     struct feed *feed;
-    struct output *output; // takes the pipes that come with STARTED and RUNNING
-    void (*lost)(struct runner_peer *peer, const char *why); // from the loop, once
+    struct output *output; // receives the pipes that arrive with STARTED and RUNNING
+    void (*lost)(struct runner_peer *peer, const char *why); // called once, from the event loop
     struct link link;
     uv_poll_t poll;
-    int events; // that are waited for
+    int events; // poll events currently requested
     bool is_open;
     bool is_reading;
     bool is_lost;
-    const char *trouble; // found while an effect was performed; told at the next beat
+    const char *error; // send error, reported at the next heartbeat; NULL if none
     unsigned silent_beats;
 };
 
-// Takes the descriptor over. Frames are told from runner_peer_start on; until then they wait.
+// Takes ownership of the descriptor. Frames are not read until runner_peer_start.
 int runner_peer_open(struct runner_peer *peer, uv_loop_t *loop, struct feed *feed, struct output *output,
                      int descriptor) WARN_UNUSED;
 void runner_peer_start(struct runner_peer *peer);
 void runner_peer_send(struct runner_peer *peer, const struct frame *frame);
-void runner_peer_beat(struct runner_peer *peer); // each second
-// No frame goes either way any more, but the socket stays open: the runner takes its closing for our end
-// and kills what is left of us.
+void runner_peer_beat(struct runner_peer *peer); // call once per second
+// Stops sending and receiving but leaves the socket open, because the runner kills this process soon after it
+// closes.
 void runner_peer_close(struct runner_peer *peer);
-void runner_peer_deinit(struct runner_peer *peer); // after that, and at the very end: closes it
+void runner_peer_deinit(struct runner_peer *peer); // closes the socket; call last, after runner_peer_close
 
 #endif

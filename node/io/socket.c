@@ -62,7 +62,7 @@ bool socket_is_local(const struct address *address)
            (address->ip[0] == 0xfe && (address->ip[1] & 0xc0) == 0x80);
 }
 
-// "name", "name:port": splits at the last colon. An address in brackets never comes here.
+// Splits "name" or "name:port" at the last colon. Callers handle bracketed IPv6 addresses first.
 static bool split(const char *text, char name[HOST_NAME_ROOM], uint16_t *port)
 {
     const char *colon = strrchr(text, ':');
@@ -77,7 +77,7 @@ static bool split(const char *text, char name[HOST_NAME_ROOM], uint16_t *port)
     return true;
 }
 
-bool socket_is_place(const char *text, uint16_t port)
+bool socket_is_endpoint(const char *text, uint16_t port)
 {
     struct address address;
     char name[HOST_NAME_ROOM];
@@ -94,7 +94,7 @@ bool socket_look_up(const char *text, uint16_t port, struct socket_lookup *ret)
     if (ret->count)
         return true;
     if (!split(text, name, &port)) {
-        ret->why = "is no place";
+        ret->why = "is not a valid host name or address";
         return false;
     }
     int error = getaddrinfo(name, NULL, &wanted, &found);

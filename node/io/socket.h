@@ -1,4 +1,4 @@
-// socket.h - between our addresses and the system's, and those that its resolver knows behind a name.
+// socket.h - conversion between struct address and sockaddr, and host name resolution.
 #ifndef NODE_IO_SOCKET_H
 #define NODE_IO_SOCKET_H
 
@@ -6,23 +6,24 @@
 
 #include "proto/member.h"
 
-enum { SOCKET_PORT_DEFAULT = 5289 }; // for peers, UDP and TCP
+enum { SOCKET_PORT_DEFAULT = 5289 }; // peer port, for both UDP and TCP
 
 void socket_from_address(const struct address *address, struct sockaddr_storage *ret_system);
-// False for anything but IPv4 and IPv6. An IPv4 address mapped into IPv6 becomes IPv4.
+// Converts a sockaddr. Returns false unless it is IPv4 or IPv6. An IPv4-mapped IPv6 address becomes IPv4.
 bool socket_to_address(const struct sockaddr *system, struct address *ret_address) WARN_UNUSED;
 bool socket_is_wildcard(const struct address *address); // 0.0.0.0 or ::
-bool socket_is_local(const struct address *address);    // loopback or link-local: no use to other machines
+bool socket_is_local(const struct address *address);    // loopback or link-local, so not worth advertising
 
 struct socket_lookup {
     struct address addresses[LIMIT_ADDRESS_COUNT_MAX];
     size_t count;
-    const char *why; // there are none
+    const char *why; // error message if no address was found, otherwise NULL
 };
 
-// "192.0.2.7", "[2001:db8::7]:5289", "nas.lan:5289"; without a port it is `port`. Could somebody mean that?
-bool socket_is_place(const char *text, uint16_t port) WARN_UNUSED;
-// Waits for name servers, for as long as they take. False: see ret->why.
+// Returns true if `text` has the form HOST[:PORT], such as "192.0.2.7", "[2001:db8::7]:5289" or
+// "nas.lan:5289". `port` is the default port.
+bool socket_is_endpoint(const char *text, uint16_t port) WARN_UNUSED;
+// Resolves HOST[:PORT], blocking as long as DNS takes. Returns false and sets `ret->why` on failure.
 bool socket_look_up(const char *text, uint16_t port, struct socket_lookup *ret) WARN_UNUSED;
 
 #endif

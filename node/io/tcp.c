@@ -9,11 +9,11 @@
 #include "node/io/clock.h"
 #include "node/io/socket.h"
 
-// libuv reads up to 32 times before it looks at anybody else. What fills so much with signatures to verify
-// must not keep this process from all other work for long.
+// Reads are small because libuv does up to 32 in a row. Verifying the signatures in that much data must not
+// block the loop for long.
 enum { READ_SIZE = 8 * 1024, BACKLOG = 128 };
 
-// Moves:  CONNECTING -> OPEN -> FINISHING;  from each the stream may break, and then leaves the list.
+// States: CONNECTING -> OPEN -> FINISHING. A stream can fail in any state and is then removed.
 enum stream_state { CONNECTING, OPEN, FINISHING };
 
 struct tcp_stream {
@@ -21,14 +21,14 @@ struct tcp_stream {
     struct tcp *tcp;
     uint64_t id;
     uv_tcp_t handle;
-    uv_idle_t idle; // tells from the loop what failed while an effect was performed
+    uv_idle_t idle; // defers reporting a failure to the event loop
     uv_connect_t connect;
     uv_shutdown_t shutdown;
     struct address peer;
     enum stream_state state;
     bool is_accepted;
-    uint64_t deadline_ms; // CONNECTING and FINISHING
-    size_t unread_size;   // sent since the core was told that all had gone out
+    uint64_t deadline_ms; // timeout in the states CONNECTING and FINISHING
+    size_t unread_size;   // bytes sent since the last EVENT_STREAM_DRAINED
 };
 
 struct stream_write {
@@ -41,7 +41,7 @@ static void stream_free(uv_handle_t *idle)
     free(idle->data);
 }
 
-// One handle after the other, so that the last one may free the memory.
+// Closes the second handle after the first, so that its callback can free the stream.
 static void handle_closed(uv_handle_t *handle)
 {
     struct tcp_stream *stream = handle->data;
@@ -53,7 +53,7 @@ static bool is_dropped(const struct tcp_stream *stream)
     return uv_is_closing((const uv_handle_t *)&stream->handle);
 }
 
-// Out of the list and closing; says nothing to the core.
+// Unlinks the stream and starts closing it, without notifying the core.
 static void drop(struct tcp_stream *stream)
 {
     if (is_dropped(stream))
@@ -77,22 +77,22 @@ static struct event event_of(const struct tcp_stream *stream, enum event_kind ki
     };
 }
 
-// From the loop only.
-static void lose(struct tcp_stream *stream)
+// Drops the stream and notifies the core, unless the core closed it. Call only from event loop callbacks.
+static void fail_stream(struct tcp_stream *stream)
 {
     struct feed *feed = stream->tcp->feed;
     struct event event = event_of(stream, EVENT_STREAM_CLOSED);
-    bool is_told = stream->state == FINISHING;
+    bool closed_by_core = stream->state == FINISHING;
     if (is_dropped(stream))
         return;
     drop(stream);
-    if (!is_told)
+    if (!closed_by_core)
         feed_event(feed, &event);
 }
 
-static void lose_later(uv_idle_t *idle)
+static void fail_later(uv_idle_t *idle)
 {
-    lose(idle->data);
+    fail_stream(idle->data);
 }
 
 static struct tcp_stream *add_stream(struct tcp *tcp, uint64_t id)
@@ -117,18 +117,18 @@ static struct tcp_stream *find(const struct tcp *tcp, uint64_t id)
     return stream;
 }
 
-static void give_memory(uv_handle_t *handle, size_t wanted, uv_buf_t *ret_memory)
+static void on_alloc(uv_handle_t *handle, size_t wanted, uv_buf_t *ret_memory)
 {
     struct tcp_stream *stream = handle->data;
     (void)wanted;
-    *ret_memory = uv_buf_init((char *)stream->tcp->memory, READ_SIZE);
+    *ret_memory = uv_buf_init((char *)stream->tcp->read_buffer, READ_SIZE);
 }
 
-static void bytes_read(uv_stream_t *handle, ssize_t size, const uv_buf_t *memory)
+static void on_read(uv_stream_t *handle, ssize_t size, const uv_buf_t *memory)
 {
     struct tcp_stream *stream = handle->data;
     if (size < 0) {
-        lose(stream);
+        fail_stream(stream);
         return;
     }
     if (size == 0 || stream->state != OPEN)
@@ -145,18 +145,18 @@ static void set_option(const uv_tcp_t *handle, int name, int value)
         (void)setsockopt(descriptor, IPPROTO_TCP, name, &value, sizeof value);
 }
 
-static void begin(struct tcp_stream *stream)
+static void start_stream(struct tcp_stream *stream)
 {
     struct event event = event_of(stream, EVENT_STREAM_OPENED);
     stream->state = OPEN;
     stream->deadline_ms = 0;
     uv_tcp_nodelay(&stream->handle, 1);
     uv_tcp_keepalive(&stream->handle, 1, TCP_KEEP_ALIVE_S);
-    // The kernel tries again for a quarter of an hour, at the end every two minutes: after a cut has healed
-    // the stream would stay silent for long. A new one is quicker.
+    // By default the kernel retransmits for 15 minutes, up to two minutes apart. Reconnecting recovers faster
+    // after a partition.
     set_option(&stream->handle, TCP_USER_TIMEOUT, TCP_UNANSWERED_MS);
-    if (uv_read_start((uv_stream_t *)&stream->handle, give_memory, bytes_read)) {
-        lose(stream);
+    if (uv_read_start((uv_stream_t *)&stream->handle, on_alloc, on_read)) {
+        fail_stream(stream);
         return;
     }
     feed_event(stream->tcp->feed, &event);
@@ -170,7 +170,7 @@ static void accepted(uv_stream_t *handle, int status)
     int size = sizeof peer;
     if (status < 0)
         return;
-    listener->is_waiting = !tcp->is_started; // libuv asks no more until it is accepted
+    listener->is_waiting = !tcp->is_started; // libuv stops polling until uv_accept is called
     if (listener->is_waiting)
         return;
     struct tcp_stream *stream = add_stream(tcp, tcp->last_accepted += 2);
@@ -182,7 +182,7 @@ static void accepted(uv_stream_t *handle, int status)
                    uv_tcp_getpeername(&stream->handle, (struct sockaddr *)&peer, &size) == 0 &&
                    socket_to_address((const struct sockaddr *)&peer, &stream->peer);
     if (is_good) {
-        begin(stream);
+        start_stream(stream);
         return;
     }
     tcp->refused++;
@@ -191,7 +191,7 @@ static void accepted(uv_stream_t *handle, int status)
 
 void tcp_open(struct tcp *tcp, uv_loop_t *loop, struct feed *feed)
 {
-    *tcp = (struct tcp){.loop = loop, .feed = feed, .memory = base_alloc(READ_SIZE, 1)};
+    *tcp = (struct tcp){.loop = loop, .feed = feed, .read_buffer = base_alloc(READ_SIZE, 1)};
 }
 
 int tcp_bind(struct tcp *tcp, const struct address *address, struct address *ret_bound)
@@ -205,11 +205,11 @@ int tcp_bind(struct tcp *tcp, const struct address *address, struct address *ret
     if (result)
         return result;
     listener->handle.data = listener;
-    tcp->listener_count++; // from here on it must be closed
+    tcp->listener_count++; // the handle must now be closed, even on error
     socket_from_address(address, &system);
     result = uv_tcp_bind(&listener->handle, (const struct sockaddr *)&system,
                          address->ip_size == 16 ? UV_TCP_IPV6ONLY : 0);
-    if (!result) // whoever connects is told, so it counts for both ends
+    if (!result) // the MSS is announced to the peer, so it limits both directions
         set_option(&listener->handle, TCP_MAXSEG, TCP_SEGMENT_SIZE_MAX);
     if (!result)
         result = uv_listen((uv_stream_t *)&listener->handle, BACKLOG, accepted);
@@ -243,12 +243,13 @@ static void connected(uv_connect_t *request, int status)
     if (is_dropped(stream))
         return;
     if (status < 0)
-        lose(stream);
+        fail_stream(stream);
     else
-        begin(stream);
+        start_stream(stream);
 }
 
-// From the address we are known by, where there is one: who looks at addresses sees one machine.
+// Binds an outgoing stream to a specific listen address, if there is one, so that peers see a consistent
+// source address.
 static int bind_source(const struct tcp *tcp, struct tcp_stream *stream)
 {
     for (size_t i = 0; i < tcp->listener_count; i++) {
@@ -272,31 +273,31 @@ void tcp_connect(struct tcp *tcp, uint64_t id, const struct address *to)
     stream->peer = *to;
     stream->deadline_ms = clock_now_ms() + TCP_CONNECT_MS;
     socket_from_address(to, &system);
-    bool is_room = tcp->stream_count <= LIMIT_STREAM_COUNT_MAX;
-    if (!is_room || bind_source(tcp, stream) ||
+    bool has_slot = tcp->stream_count <= LIMIT_STREAM_COUNT_MAX;
+    if (!has_slot || bind_source(tcp, stream) ||
         uv_tcp_connect(&stream->connect, &stream->handle, (const struct sockaddr *)&system, connected))
-        uv_idle_start(&stream->idle, lose_later);
+        uv_idle_start(&stream->idle, fail_later);
 }
 
-// From the loop only.
-static void tell_drained(struct tcp_stream *stream)
+// Emits EVENT_STREAM_DRAINED. Call only from event loop callbacks.
+static void notify_drained(struct tcp_stream *stream)
 {
     struct event event = event_of(stream, EVENT_STREAM_DRAINED);
     stream->unread_size = 0;
     feed_event(stream->tcp->feed, &event);
 }
 
-static void written(uv_write_t *request, int status)
+static void on_written(uv_write_t *request, int status)
 {
     struct tcp_stream *stream = request->handle->data;
     free(CONTAINER_OF(request, struct stream_write, request));
     if (is_dropped(stream))
         return;
     if (status < 0)
-        lose(stream);
+        fail_stream(stream);
     else if (stream->state == OPEN && stream->unread_size >= LIMIT_STREAM_BURST_SIZE &&
              !uv_stream_get_write_queue_size((uv_stream_t *)&stream->handle))
-        tell_drained(stream);
+        notify_drained(stream);
 }
 
 void tcp_send(struct tcp *tcp, uint64_t id, struct bytes data)
@@ -306,16 +307,16 @@ void tcp_send(struct tcp *tcp, uint64_t id, struct bytes data)
         return;
     uv_stream_t *handle = (uv_stream_t *)&stream->handle;
     if (uv_stream_get_write_queue_size(handle) + data.size > TCP_QUEUE_SIZE_MAX) {
-        uv_idle_start(&stream->idle, lose_later);
+        uv_idle_start(&stream->idle, fail_later);
         return;
     }
     stream->unread_size += data.size;
     struct stream_write *write = base_alloc(1, sizeof *write + data.size);
     memcpy(write->data, data.data, data.size);
     uv_buf_t part = uv_buf_init((char *)write->data, (unsigned)data.size);
-    if (uv_write(&write->request, handle, &part, 1, written)) {
+    if (uv_write(&write->request, handle, &part, 1, on_written)) {
         free(write);
-        uv_idle_start(&stream->idle, lose_later);
+        uv_idle_start(&stream->idle, fail_later);
     }
 }
 
@@ -342,7 +343,8 @@ void tcp_tick(struct tcp *tcp, uint64_t now_ms)
 {
     for (struct tcp_stream *stream = tcp->streams; stream; stream = stream->next)
         if (stream->deadline_ms && now_ms >= stream->deadline_ms)
-            uv_idle_start(&stream->idle, lose_later); // one by one: telling may change the list
+            // Deferred, because notifying the core may modify the list
+            uv_idle_start(&stream->idle, fail_later);
 }
 
 void tcp_close(struct tcp *tcp)
@@ -353,6 +355,6 @@ void tcp_close(struct tcp *tcp)
         if (!tcp->listeners[i].is_closed)
             uv_close((uv_handle_t *)&tcp->listeners[i].handle, NULL);
     tcp->listener_count = 0;
-    free(tcp->memory);
-    tcp->memory = NULL;
+    free(tcp->read_buffer);
+    tcp->read_buffer = NULL;
 }

@@ -1,9 +1,9 @@
-// tcp.h - streams to and from other nodes, as raw bytes: handshake and encryption are the core's.
+// tcp.h - raw TCP streams between nodes. The core does the handshake and encryption.
 //
-// Streams the core opens have its odd numbers, accepted ones even numbers of ours. A stream that cannot
-// be had, or breaks, is told once by EVENT_STREAM_CLOSED; one the core closes itself is told no more of.
-// There are at most LIMIT_STREAM_COUNT_MAX, of which LIMIT_ACCEPTED_STREAM_COUNT_MAX accepted; later ones are
-// refused. Which of those that others opened are worth keeping is for the core to say.
+// Outgoing streams have odd ids chosen by the core, and accepted streams have even ids. A failed or broken
+// stream is reported once with EVENT_STREAM_CLOSED; a stream that the core closes produces no more events.
+// There are at most LIMIT_STREAM_COUNT_MAX streams, of which LIMIT_ACCEPTED_STREAM_COUNT_MAX are incoming;
+// further ones are refused. The core decides which incoming streams to keep.
 #ifndef NODE_IO_TCP_H
 #define NODE_IO_TCP_H
 
@@ -12,21 +12,21 @@
 #include "node/io/feed.h"
 
 enum {
-    TCP_LISTENER_COUNT_MAX = 4 * LIMIT_ADDRESS_COUNT_MAX, // those given up again count
-    TCP_QUEUE_SIZE_MAX = 4 * 1024 * 1024,                 // a peer that reads so slowly is cut off
+    TCP_LISTENER_COUNT_MAX = 4 * LIMIT_ADDRESS_COUNT_MAX, // includes listeners that were closed again
+    TCP_QUEUE_SIZE_MAX = 4 * 1024 * 1024,                 // a stream with more unsent data is closed
     TCP_KEEP_ALIVE_S = 30,
-    TCP_UNANSWERED_MS = 10000, // what is not acknowledged for so long breaks the stream
+    TCP_UNANSWERED_MS = 10000, // TCP_USER_TIMEOUT: data unacknowledged this long breaks the stream
     TCP_CONNECT_MS = 10000,
-    TCP_SEGMENT_SIZE_MAX = 536, // passes every link; some lose larger ones without a word
-    TCP_CLOSE_MS = 10000,       // for what was sent to go out
+    TCP_SEGMENT_SIZE_MAX = 536, // MSS that fits every link; some links silently drop larger segments
+    TCP_CLOSE_MS = 10000,       // time allowed to flush a closing stream
 };
 
 struct tcp_listener {
     uv_tcp_t handle;
     struct tcp *tcp;
-    struct address address; // as bound
-    bool is_closed;         // given up again
-    bool is_waiting;        // somebody knocked before tcp_start
+    struct address address; // the bound address
+    bool is_closed;         // closed by tcp_unbind_last
+    bool is_waiting;        // a connection arrived before tcp_start
 };
 
 struct tcp {
@@ -38,21 +38,21 @@ struct tcp {
     struct tcp_stream *streams; // owned
     size_t stream_count;
     size_t accepted_count;
-    uint64_t last_accepted; // even
+    uint64_t last_accepted; // id of the last accepted stream; always even
     uint64_t refused;
-    uint8_t *memory; // owned; of the read in progress
+    uint8_t *read_buffer; // owned; read buffer shared by all streams
 };
 
 void tcp_open(struct tcp *tcp, uv_loop_t *loop, struct feed *feed);
-// Port 0 takes a free one. 0 or a uv error; *ret_bound is the address with its port. Who connects waits
-// until tcp_start.
+// Starts listening; port 0 picks a free port. Returns 0 or a libuv error, and the bound address in
+// `*ret_bound`. Connections wait until tcp_start.
 int tcp_bind(struct tcp *tcp, const struct address *address, struct address *ret_bound) WARN_UNUSED;
 void tcp_unbind_last(struct tcp *tcp);
 void tcp_start(struct tcp *tcp);
 void tcp_connect(struct tcp *tcp, uint64_t stream, const struct address *to);
 void tcp_send(struct tcp *tcp, uint64_t stream, struct bytes data);
-void tcp_finish(struct tcp *tcp, uint64_t stream); // closes after what was sent has gone out
-void tcp_tick(struct tcp *tcp, uint64_t now_ms);   // each second: cuts what takes too long
+void tcp_finish(struct tcp *tcp, uint64_t stream); // closes the stream after flushing it
+void tcp_tick(struct tcp *tcp, uint64_t now_ms);   // enforces timeouts; call once per second
 void tcp_close(struct tcp *tcp);
 
 #endif

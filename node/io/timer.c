@@ -6,18 +6,19 @@
 
 #include "node/io/clock.h"
 
-// Far enough for never, and armed all the same: only an armed timer tells of a clock that was set.
+// A far-future deadline that stands for "never". The wall timer must stay armed to report clock changes.
 static const int64_t never_ms = 4102444800000LL * 4;
 static_assert(sizeof(time_t) == 8, "the C library's time_t has 32 bits: build with _TIME_BITS=64");
 
-// False when the clock was set since the timer was: it is armed, but the kernel tells of that only here.
+// Arms a timerfd. Returns false if the clock was set since the last call; the timer is armed anyway, and the
+// kernel reports the change only here.
 static bool arm(int descriptor, int flags, uint64_t at_ms)
 {
     struct itimerspec at = {
         .it_value = {.tv_sec = (time_t)(at_ms / 1000), .tv_nsec = (long)(at_ms % 1000) * 1000000},
     };
     if (at.it_value.tv_sec == 0 && at.it_value.tv_nsec == 0)
-        at.it_value.tv_nsec = 1; // zero would disarm
+        at.it_value.tv_nsec = 1; // zero would disarm the timer
     int result = timerfd_settime(descriptor, TFD_TIMER_ABSTIME | flags, &at, NULL);
     assert(result == 0 || errno == ECANCELED);
     return result == 0;
@@ -32,7 +33,7 @@ static void set_monotonic(struct timer *timer)
         arm(timer->monotonic.descriptor, 0, timer->now_ms);
 }
 
-// The kernel knows nothing of an offset that a test gave our clock.
+// Arms the wall timer, subtracting the test clock offset, which the kernel does not know.
 static void set_wall(struct timer *timer)
 {
     int64_t at_ms = MIN_OF(timer->wall_ms, never_ms) - clock_offset_ms();
@@ -40,8 +41,8 @@ static void set_wall(struct timer *timer)
         arm(timer->wall.descriptor, TFD_TIMER_CANCEL_ON_SET, 0); // wake the core at once
 }
 
-// A read gives the count of expirations, or ECANCELED when the clock was set. After a cancel the timer
-// is armed anew even if the core asks for the same time.
+// Handles an expired timer, or a clock change (ECANCELED). The stored deadline is cleared so that timer_set
+// re-arms the timer even for the same time.
 static void fired(uv_poll_t *poll, int status, int events)
 {
     struct timer_clock *clock = poll->data;

@@ -1,8 +1,7 @@
-// timer.h - wakes the core at its two deadlines: one on the monotonic clock, one on the wall clock.
+// timer.h - wakes the core at its two deadlines, one on the monotonic clock and one on the wall clock.
 //
-// Two timerfds, for libuv's own timers go by a cached clock and may fire early; these never do. The wall
-// timer is cancelled by the kernel when somebody sets the clock, and then too the core is woken, so that
-// a step forward or back is noticed at once and not at the old deadline.
+// It uses timerfds, because libuv's timers use a cached clock and can fire early. Setting the system clock
+// cancels the wall timer and also wakes the core, so a clock step is noticed immediately.
 #ifndef NODE_IO_TIMER_H
 #define NODE_IO_TIMER_H
 
@@ -10,7 +9,7 @@
 
 #include "node/io/feed.h"
 
-struct timer_clock { // one of the two
+struct timer_clock { // the timerfd of one clock
     struct timer *timer;
     uv_poll_t poll;
     int descriptor;
@@ -19,16 +18,16 @@ struct timer_clock { // one of the two
 struct timer {
     struct feed *feed;
     struct timer_clock monotonic, wall;
-    uint64_t now_ms; // as set
+    uint64_t now_ms; // the currently armed deadlines
     int64_t wall_ms;
     bool is_open;
 };
 
-// 0 or -errno.
+// Creates the timers. Returns 0 or -errno.
 int timer_open(struct timer *timer, uv_loop_t *loop, struct feed *feed) WARN_UNUSED;
-// UINT64_MAX and INT64_MAX: never. EVENT_DEADLINE comes once for each time set.
+// Sets both deadlines; UINT64_MAX and INT64_MAX mean never. Each deadline produces one EVENT_DEADLINE.
 void timer_set(struct timer *timer, uint64_t now_ms, int64_t wall_ms);
-// The handles are closed when the loop has gone round once more; the struct must live until then.
+// Closes the timers. The struct must stay valid for one more loop iteration.
 void timer_close(struct timer *timer);
 
 #endif

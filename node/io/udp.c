@@ -17,7 +17,7 @@ struct udp_write {
     uint8_t data[];
 };
 
-static void tell_unsent(uv_async_t *wake)
+static void report_unsent(uv_async_t *wake)
 {
     struct udp *udp = wake->data;
     while (udp->unsent_count) {
@@ -30,11 +30,11 @@ void udp_open(struct udp *udp, uv_loop_t *loop, struct feed *feed)
 {
     *udp = (struct udp){.loop = loop, .feed = feed};
     udp->wake.data = udp;
-    if (uv_async_init(loop, &udp->wake, tell_unsent))
+    if (uv_async_init(loop, &udp->wake, report_unsent))
         abort();
 }
 
-// The feed is for the loop alone, and this may be an effect that is being performed.
+// Records a send failure. The report is deferred, because the feed must not be called during an effect.
 static void fail(struct udp *udp, const struct address *to)
 {
     udp->lost++;
@@ -44,8 +44,8 @@ static void fail(struct udp *udp, const struct address *to)
     uv_async_send(&udp->wake);
 }
 
-// Routers may pass a datagram on in pieces: those that drop it instead do not always say so.
-static void allow_pieces(const struct udp_socket *socket)
+// Allows IPv4 fragmentation, because some routers drop oversized datagrams without an ICMP error.
+static void allow_fragments(const struct udp_socket *socket)
 {
     const int never = IP_PMTUDISC_DONT;
     int descriptor;
@@ -63,7 +63,7 @@ int udp_bind(struct udp *udp, const struct address *address)
     if (result)
         return result;
     socket->handle.data = socket;
-    udp->count++; // from here on it must be closed
+    udp->count++; // the handle must now be closed, even on error
     socket_from_address(address, &system);
     result = uv_udp_bind(&socket->handle, (const struct sockaddr *)&system,
                          address->ip_size == 16 ? UV_UDP_IPV6ONLY : 0);
@@ -72,13 +72,14 @@ int udp_bind(struct udp *udp, const struct address *address)
         uv_close((uv_handle_t *)&socket->handle, NULL);
         return result;
     }
-    int room_bytes = 512 * 1024; // a whole fleet that starts may ask one node; the usual room is for some 250
-    (void)uv_recv_buffer_size((uv_handle_t *)&socket->handle, &room_bytes);
-    allow_pieces(socket);
+    // A whole fleet may contact one node at startup; the default buffer holds only about 250 datagrams
+    int buffer_size = 512 * 1024;
+    (void)uv_recv_buffer_size((uv_handle_t *)&socket->handle, &buffer_size);
+    allow_fragments(socket);
     return 0;
 }
 
-static void give_memory(uv_handle_t *handle, size_t wanted, uv_buf_t *ret_memory)
+static void on_alloc(uv_handle_t *handle, size_t wanted, uv_buf_t *ret_memory)
 {
     struct udp_socket *socket = handle->data;
     (void)wanted;
@@ -103,7 +104,7 @@ int udp_start(struct udp *udp)
     for (size_t i = 0; i < udp->count; i++) {
         if (udp->sockets[i].is_closed)
             continue;
-        int result = uv_udp_recv_start(&udp->sockets[i].handle, give_memory, received);
+        int result = uv_udp_recv_start(&udp->sockets[i].handle, on_alloc, received);
         if (result && result != UV_EALREADY)
             return result;
     }
@@ -113,7 +114,7 @@ int udp_start(struct udp *udp)
 static void sent(uv_udp_send_t *request, int status)
 {
     struct udp_write *write = CONTAINER_OF(request, struct udp_write, request);
-    if (status < 0 && status != UV_ECANCELED) // closing
+    if (status < 0 && status != UV_ECANCELED) // UV_ECANCELED means that the socket is closing
         fail(write->udp, &write->to);
     free(write);
 }
@@ -151,7 +152,8 @@ void udp_send(struct udp *udp, const struct address *to, struct bytes data)
         return;
     }
     socket_from_address(to, &system);
-    uv_buf_t part = uv_buf_init((char *)(uintptr_t)data.data, (unsigned)data.size); // libuv knows no const
+    // uv_buf_t has no const variant
+    uv_buf_t part = uv_buf_init((char *)(uintptr_t)data.data, (unsigned)data.size);
     int result = uv_udp_try_send(&socket->handle, &part, 1, (const struct sockaddr *)&system);
     if (result == UV_EAGAIN)
         send_later(udp, socket, to, data);
@@ -168,7 +170,7 @@ void udp_close(struct udp *udp)
     uv_close((uv_handle_t *)&udp->wake, NULL);
 }
 
-// --- to every machine on the links of this one ---
+// --- link-local multicast ---
 
 union control {
     struct cmsghdr header;
@@ -184,7 +186,7 @@ static size_t put_control(union control *control, int level, int type, struct by
     return CMSG_SPACE(info.size);
 }
 
-// On which link it leaves, and from which address of ours.
+// Builds the control message that selects the outgoing interface and source address. Returns its size.
 static size_t choose_link(union control *control, const struct address *source, unsigned link)
 {
     *control = (union control){0};
@@ -208,7 +210,7 @@ static void send_on(int descriptor, const struct address *source, unsigned link,
     union control control;
     group.port = port;
     socket_from_address(&group, &to);
-    struct iovec part = {(void *)(uintptr_t)data.data, data.size}; // only read
+    struct iovec part = {(void *)(uintptr_t)data.data, data.size}; // sendmsg only reads the data
     struct msghdr message = {.msg_name = &to,
                              .msg_namelen = group.ip_size == 4 ? sizeof(struct sockaddr_in)
                                                                : sizeof(struct sockaddr_in6),
@@ -219,7 +221,7 @@ static void send_on(int descriptor, const struct address *source, unsigned link,
     (void)sendmsg(descriptor, &message, MSG_DONTWAIT | MSG_NOSIGNAL);
 }
 
-// The socket of this family that may speak from there.
+// Returns the descriptor of a socket that can send from `source`, or -1.
 static int find_socket(const struct udp *udp, const struct address *source)
 {
     for (size_t i = 0; i < udp->count; i++) {
@@ -233,7 +235,8 @@ static int find_socket(const struct udp *udp, const struct address *source)
     return -1;
 }
 
-// An IPv6 address of the link alone means nothing to who reads it elsewhere.
+// Returns true for an active multicast interface address that peers can reply to. IPv6 link-local addresses
+// are excluded, because they are meaningless without an interface.
 static bool is_answerable(const struct ifaddrs *item, struct address *ret_address)
 {
     const unsigned wanted = IFF_UP | IFF_RUNNING | IFF_MULTICAST;
@@ -242,8 +245,8 @@ static bool is_answerable(const struct ifaddrs *item, struct address *ret_addres
            (ret_address->ip_size == 4 || !socket_is_local(ret_address));
 }
 
-// if_nametoindex() would open a Unix socket, which the network process may not. 0: an alias, whose link has
-// another address too.
+// Returns the interface index, or 0 for an alias, whose interface is listed separately. if_nametoindex()
+// would open a Unix socket, which the sandbox forbids.
 static unsigned find_link(const struct ifaddrs *all, const char *name)
 {
     for (; all; all = all->ifa_next) {

@@ -23,7 +23,7 @@ int worker_start(struct worker *worker, void *(*run)(void *), void *argument, si
     pthread_attr_setdetachstate(&attributes, PTHREAD_CREATE_DETACHED);
     if (stack_size)
         pthread_attr_setstacksize(&attributes, stack_size);
-    worker->reference_count++; // first: the thread may release its reference at once
+    worker->reference_count++; // increment first, because the thread may release its reference immediately
     sigfillset(&all);
     pthread_sigmask(SIG_SETMASK, &all, &before);
     int error = pthread_create(&thread, &attributes, run, argument);

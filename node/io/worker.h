@@ -1,4 +1,4 @@
-// worker.h - detached threads for calls that may block forever: name service, sensors, exec.
+// worker.h - detached threads for calls that may block forever, such as DNS lookups, sensor reads and exec.
 //
 // Such a thread cannot be joined, so the state that it shares with its creator is reference counted. Embed a
 // struct worker in that state; whichever side releases it last frees the state.

@@ -1,4 +1,4 @@
-// api.js - asking the node that served the page (/openapi.json), with the token of this tab.
+// api.js - client for the HTTP API (/openapi.json) of the node that served the page. The token is stored per tab.
 
 const TOKEN_KEY = "katydid.token";
 const tokenWatchers = new Set();
@@ -8,16 +8,17 @@ function storage(use) {
     try {
         return use(sessionStorage);
     } catch {
-        return null; // a browser that keeps nothing: the token lasts until the page is loaded again
+        return null; // session storage is unavailable, so the token lasts only until the page is reloaded
     }
 }
 
-export const getToken = () => (token ??= storage((kept) => kept.getItem(TOKEN_KEY)) ?? "");
+export const getToken = () => (token ??= storage((store) => store.getItem(TOKEN_KEY)) ?? "");
 
-// "": there is none; `wasRefused` says why.
+// Stores the API token ("" clears it) and notifies the watchers. `wasRefused` is true if the node rejected the old
+// token.
 export function setToken(value, wasRefused = false) {
     token = value;
-    storage((kept) => kept.setItem(TOKEN_KEY, value));
+    storage((store) => store.setItem(TOKEN_KEY, value));
     tokenWatchers.forEach((watcher) => watcher(wasRefused));
 }
 
@@ -26,35 +27,36 @@ export function watchToken(watcher) {
     return () => tokenWatchers.delete(watcher);
 }
 
-// What the node said against a request. `status` is that of HTTP; 0: nothing came.
-export class Refusal extends Error {
+// A failed API request. `status` is the HTTP status, or 0 if there was no response.
+export class ApiError extends Error {
     constructor(status, text) {
         super(text);
         this.status = status;
     }
 }
 
-// What is empty, false or undefined is left out; of a list each is named.
+// Builds a URL query string. Omits empty, false and undefined values, and repeats the parameter for each item of an
+// array.
 export function queryOf(parameters = {}) {
     const pairs = Object.entries(parameters).flatMap(([name, value]) => [value].flat().map((one) => [name, one]));
     const text = new URLSearchParams(pairs.filter(([, value]) => value || value === 0)).toString();
     return text && `?${text.replace(/%2F/g, "/").replace(/%2C/g, ",")}`;
 }
 
-const silence = (error) => {
-    throw error.name === "AbortError" ? error : new Refusal(0, "the node does not answer");
+const throwNetworkError = (error) => {
+    throw error.name === "AbortError" ? error : new ApiError(0, "the node is not responding");
 };
 
-// The Response, if it is a good one. With `body` it is a POST of that as JSON.
+// Sends a request and returns the Response, or throws an ApiError. If `body` is given, it is POSTed as JSON.
 export async function request(path, parameters, { signal, body } = {}) {
-    const shown = getToken();
-    const headers = { Authorization: `Bearer ${shown}`, ...(body && { "Content-Type": "application/json" }) };
+    const sentToken = getToken();
+    const headers = { Authorization: `Bearer ${sentToken}`, ...(body && { "Content-Type": "application/json" }) };
     const options = { method: body ? "POST" : "GET", headers, signal, body: body && JSON.stringify(body) };
-    const response = await fetch(`.${path}${queryOf(parameters)}`, options).catch(silence);
+    const response = await fetch(`.${path}${queryOf(parameters)}`, options).catch(throwNetworkError);
     if (response.ok) return response;
-    if (response.status === 401 && shown === getToken()) setToken("", true);
-    const said = await response.json().catch(() => null);
-    throw new Refusal(response.status, said?.end?.text || `the node answers with status ${response.status}`);
+    if (response.status === 401 && sentToken === getToken()) setToken("", true);
+    const failure = await response.json().catch(() => null);
+    throw new ApiError(response.status, failure?.end?.text || `the node returned HTTP status ${response.status}`);
 }
 
 const TIME_KEYS = ["due", "last_due", "claimed", "started", "ended", "at", "start", "next", "before", "after", "time"];
@@ -68,28 +70,28 @@ function addMilliseconds(object) {
 
 // Returns the response body: { replies, end } for paths under /v1.
 export async function ask(path, parameters, options) {
-    const answer = await (await request(path, parameters, options)).json().catch(silence);
+    const answer = await (await request(path, parameters, options)).json().catch(throwNetworkError);
     answer.replies?.flatMap(Object.values).forEach(addMilliseconds);
     return answer;
 }
 
-// Returns the objects of one kind, as in partsOf(answer, "run"); none if there is no answer yet.
-export const partsOf = (answer, name) => answer?.replies.flatMap((reply) => reply[name] ?? []) ?? [];
+// Returns the objects of one kind, as in itemsOf(answer, "run"); none if there is no answer yet.
+export const itemsOf = (answer, name) => answer?.replies.flatMap((reply) => reply[name] ?? []) ?? [];
 // Returns the runs, each followed by its tasks. `fields` must include "parts".
-export const runsWithTasks = (answer) => partsOf(answer, "run").flatMap((run) => [run, ...run.parts]);
+export const runsWithTasks = (answer) => itemsOf(answer, "run").flatMap((run) => [run, ...run.parts]);
 // Returns the queue entries of all nodes. `fields` must include "runs".
-export const turnsOf = (answer) => partsOf(answer, "queue").flatMap((queue) => queue.runs);
+export const queueEntriesOf = (answer) => itemsOf(answer, "queue").flatMap((queue) => queue.runs);
 
-// Calls onEvent(name, data) for each server-sent event, and onOpen once before; returns when the stream ends.
-// onHeard is called for whatever comes, heartbeats too.
-export async function stream(path, parameters, { signal, onOpen, onHeard, onEvent }) {
+// Reads a server-sent event stream until it ends. Calls onOpen once, then onEvent(name, data) for each event.
+// onActivity is called whenever any data arrives, including heartbeats.
+export async function stream(path, parameters, { signal, onOpen, onActivity, onEvent }) {
     const reader = (await request(path, parameters, { signal })).body.getReader();
     const decoder = new TextDecoder();
     onOpen?.();
     for (let rest = ""; ; ) {
-        const { done, value } = await reader.read().catch(silence);
+        const { done, value } = await reader.read().catch(throwNetworkError);
         if (done) return;
-        onHeard?.();
+        onActivity?.();
         const blocks = (rest + decoder.decode(value, { stream: true })).split("\n\n");
         rest = blocks.pop();
         for (const block of blocks) {
@@ -99,4 +101,4 @@ export async function stream(path, parameters, { signal, onOpen, onHeard, onEven
     }
 }
 
-export const bytesOf = (base64) => Uint8Array.from(atob(base64), (letter) => letter.charCodeAt(0));
+export const bytesOf = (base64) => Uint8Array.from(atob(base64), (char) => char.charCodeAt(0));

@@ -1,22 +1,23 @@
-// edit.jsx - a job as text, with what `check` says of it and what signing would change. #/edit/JOB; #/edit: a new one.
+// edit.jsx - job editor: the job file, the output of `check` and a diff. Routes: #/edit/JOB, or #/edit for a new job.
 //
-// What is signed is the text whose difference is on the screen, and only over the version that was read.
+// The page signs only the text whose diff is on screen, and only if the job is still at the version that was loaded.
 import { useEffect, useState } from "preact/hooks";
 import { ask } from "./api.js";
 import { useLoad } from "./live.js";
-import { Caveat, Lines, Section } from "./parts.jsx";
-import { Outcome, ReadOnly, usePerson, useSigning } from "./person.jsx";
+import { LoadState, Lines, Section } from "./parts.jsx";
+import { Outcome, ReadOnly, useOperator, useSigning } from "./person.jsx";
 import { linkTo } from "./route.js";
 import { shortJob } from "./words.js";
 
 const TYPING_MS = 300;
 const NEW = { version: "", conflicts: [], text: "katydid: 1\njobs:\n  hello:\n    every: 1h\n    user: nobody\n    shell: date\n" };
 
-// What was typed and not signed, by job: it outlasts a look at another view.
+// Unsaved drafts by job name. They survive navigation to other views.
 const drafts = new Map();
 addEventListener("beforeunload", (event) => drafts.size && event.preventDefault());
 
-// { answer, error } for just this text; nothing while it is being checked.
+// Validates the draft after a pause in typing. Returns { answer, error, isCurrent }; isCurrent is false while the
+// result still belongs to an earlier draft.
 function useCheck(body) {
     const [state, setState] = useState({});
     useEffect(() => {
@@ -34,16 +35,16 @@ function useCheck(body) {
 
 const toneOfLine = (line) => ({ "+": "good", "-": "bad" })[line.trimStart()[0]];
 
-const Conflicts = ({ conflicts, onTake }) => conflicts.map(({ text, by }) => (
-    <Section title="The other version" aside={`by ${by}; it does not run`}>
+const Conflicts = ({ conflicts, onSelect }) => conflicts.map(({ text, by }) => (
+    <Section title="Conflicting version" aside={`by ${by}; not in effect`}>
         <Lines text={text} />
-        <button onClick={() => onTake(text)}>Go on from this one</button>
+        <button onClick={() => onSelect(text)}>Edit this version</button>
     </Section>
 ));
 
 function Editor({ job, stored, person, onSigned, signing }) {
     const [draft, setDraft] = useState(drafts.get(job) ?? { text: stored.text, version: stored.version });
-    const check = useCheck(draft), { answer } = check, settles = stored.conflicts.length > 0;
+    const check = useCheck(draft), { answer } = check, hasConflicts = stored.conflicts.length > 0;
     const change = (text, version = draft.version) => {
         setDraft({ text, version });
         if (text === stored.text) drafts.delete(job);
@@ -57,26 +58,26 @@ function Editor({ job, stored, person, onSigned, signing }) {
                     <textarea aria-label="Job file" rows={Math.max(12, draft.text.split("\n").length + 4)} spellcheck={false}
                         autocapitalize="off" value={draft.text} onInput={({ target }) => change(target.value)} />
                 </Section>
-                <Conflicts conflicts={stored.conflicts} onTake={change} />
+                <Conflicts conflicts={stored.conflicts} onSelect={change} />
             </div>
             <div class={check.isCurrent ? "" : "stale"}>
-                <Section title="What it means">
+                <Section title="Explanation">
                     {answer?.said && <p class={`note lines ${answer.is_fine ? "warn" : "bad"}`} role="alert">{answer.said.replace(/^(?:katydid: )?stdin:(\d+):\d+:/gm, "line $1:")}</p>}
                     {answer?.explanation && <Lines class="explanation" text={answer.explanation} />}
-                    <Caveat of={check} />
+                    <LoadState of={check} />
                 </Section>
-                <Section title="What signing changes">
+                <Section title="Changes">
                     {draft.version !== stored.version && (
                         <p class="note warn">
-                            Somebody has changed the job since you began.{" "}
-                            <button onClick={() => change(draft.text, stored.version)}>Compare with theirs</button>
+                            The job has been changed since you started editing.{" "}
+                            <button onClick={() => change(draft.text, stored.version)}>Compare with latest</button>
                         </p>
                     )}
                     {answer?.diff && <Lines class="difference" text={answer.diff} toneOf={toneOfLine} />}
-                    {answer?.is_fine && !answer.diff && <p class="quiet">{settles ? "This version stays, and the conflict is settled." : "Nothing."}</p>}
+                    {answer?.is_fine && !answer.diff && <p class="quiet">{hasConflicts ? "Signing keeps this version and resolves the conflict." : "No changes."}</p>}
                     <div class="tools">
                         {person.canSign && (
-                            <button class="primary" onClick={sign} disabled={!(check.isCurrent && answer?.is_fine && (answer.diff || settles))}>
+                            <button class="primary" onClick={sign} disabled={!(check.isCurrent && answer?.is_fine && (answer.diff || hasConflicts))}>
                                 Sign as {person.operator}
                             </button>
                         )}
@@ -90,7 +91,7 @@ function Editor({ job, stored, person, onSigned, signing }) {
 }
 
 export function Edit({ route }) {
-    const job = shortJob(route.subject), person = usePerson();
+    const job = shortJob(route.subject), person = useOperator();
     const [round, setRound] = useState(0), signing = useSigning();
     const load = async (signal) => (job ? ask("/person/job", { job }, { signal }) : NEW);
     const asked = useLoad(person?.isServed && `${job} ${round}`, load, { on: (kind, data) => kind === "job" && data.name === job, everyMs: 60000 });
@@ -98,7 +99,7 @@ export function Edit({ route }) {
         <>
             <h1>{job ? <>Edit <a href={linkTo("jobs", job)}>{job}</a></> : "New job"}</h1>
             {!person?.canSign && <ReadOnly person={person} command={job ? `katydid edit ${job}` : "katydid add"} />}
-            {(!person || person.isServed) && <Caveat of={asked} />}
+            {(!person || person.isServed) && <LoadState of={asked} />}
             {asked.answer && <Editor key={round} job={job} stored={asked.answer} person={person} signing={signing} onSigned={() => setRound(round + 1)} />}
         </>
     );

@@ -1,21 +1,21 @@
-// findings.jsx - what needs a person, as `katydid status` lists it, each with the way to its subject.
-import { partsOf } from "./api.js";
-import { useAsk } from "./live.js";
+// findings.jsx - problems that need attention, as listed by `katydid status`, each with a link to its job or node.
+import { itemsOf } from "./api.js";
+import { useQuery } from "./live.js";
 import { Linked, NodeLink, Relative } from "./parts.jsx";
 import { linkTo, linkToRun } from "./route.js";
-import { count, isWrong, number, some } from "./words.js";
+import { count, isFailure, number, some } from "./words.js";
 
-const AWAY_COUNT_MAX = 3, JOB_COUNT = 5;
+const OFFLINE_COUNT_MAX = 3, JOB_COUNT = 5;
 
 const isOfJob = ({ matter }) => matter === "job" || matter === "channel";
 export const endOf = (job) => (name, run) => name === "run" && run.job === job && run.outcome;
 
-// How the job went last, if that was badly.
+// Shows the job's most recent finished run, if that run was unsuccessful.
 function LastFailure({ job }) {
     const fields = "job,run,due,ended,node,outcome,reason";
-    const { answer } = useAsk("/v1/runs", { job, limit: 4, fields }, { on: endOf(job), everyMs: 30000 });
-    const run = partsOf(answer, "run").find(({ outcome }) => outcome);
-    return run && isWrong(run.outcome) && (
+    const { answer } = useQuery("/v1/runs", { job, limit: 4, fields }, { on: endOf(job), everyMs: 30000 });
+    const run = itemsOf(answer, "run").find(({ outcome }) => outcome);
+    return run && isFailure(run.outcome) && (
         <div class="quiet">
             <Relative atMs={run.ended_ms || run.due_ms} />{run.node && <> on <NodeLink name={run.node} /></>}
             {run.reason && `: ${run.reason}`} · <a class="tight" href={linkToRun(run)}>log and events</a>
@@ -23,25 +23,26 @@ function LastFailure({ job }) {
     );
 }
 
-// As the status would say it, of a job that /v1/jobs?failed=true lists.
+// Converts a job listed by /v1/jobs?failed=true into a finding in the format of /v1/status.
 export function findingOf({ name, last, problem }) {
     const [, channel] = /^notify\/(.*)/.exec(name) ?? [], what = problem ?? last?.outcome ?? "failed";
     if (channel) return { matter: "channel", subject: name, text: `channel ${channel} cannot send: ${what}; \`katydid notify test ${channel}\`` };
     return { matter: "job", subject: name, text: `job ${name}: ${what}${problem ? "" : `; \`katydid why ${name}\``}` };
 }
 
-// The status has room for 15, and jobs come last. So that a hall without power hides no job, many nodes that are away
-// make one line, and where the list is cut off the jobs are asked for.
+// Returns the findings to display. /v1/status holds at most 15, with jobs last, so a large outage could hide failing
+// jobs. Many offline nodes are therefore merged into one line, and failing jobs are fetched separately if the list was
+// truncated.
 export function useFindings(findings, members) {
     const rest = findings.find(({ matter }) => matter === "more");
     const parameters = { failed: true, limit: JOB_COUNT, fields: "name,last,problem,match_count" };
-    const { answer } = useAsk(rest && "/v1/jobs", parameters, { on: (name, run) => name === "run" && isWrong(run.outcome), everyMs: 5000 });
-    const away = members.filter(({ state }) => state === "dead").map(({ name }) => name), areMany = away.length > AWAY_COUNT_MAX;
-    const jobs = partsOf(answer, "job"), moreCount = (partsOf(answer, "tally")[0]?.match_count ?? 0) - jobs.length;
-    const isToldElse = (finding) => finding === rest || (rest && isOfJob(finding)) || (areMany && finding.matter === "node" && away.includes(finding.subject));
+    const { answer } = useQuery(rest && "/v1/jobs", parameters, { on: (name, run) => name === "run" && isFailure(run.outcome), everyMs: 5000 });
+    const offline = members.filter(({ state }) => state === "dead").map(({ name }) => name), areMany = offline.length > OFFLINE_COUNT_MAX;
+    const jobs = itemsOf(answer, "job"), moreCount = (itemsOf(answer, "tally")[0]?.match_count ?? 0) - jobs.length;
+    const isShownElsewhere = (finding) => finding === rest || (rest && isOfJob(finding)) || (areMany && finding.matter === "node" && offline.includes(finding.subject));
     return [
-        areMany && { link: linkTo("nodes", "", { search: "dead" }), text: `${number(away.length)} nodes are offline: ${some(away)}` },
-        ...findings.filter((finding) => !isToldElse(finding)),
+        areMany && { link: linkTo("nodes", "", { search: "dead" }), text: `${number(offline.length)} nodes are offline: ${some(offline)}` },
+        ...findings.filter((finding) => !isShownElsewhere(finding)),
         rest && !areMany && !findings.some(isOfJob) && { link: linkTo("nodes"), text: rest.text },
         ...jobs.map(findingOf),
         moreCount > 0 && { link: linkTo("jobs", "", { show: "failed" }), text: `and ${count(moreCount, "more job")}` },
@@ -53,7 +54,7 @@ function linkOf({ matter, subject }) {
     return subject && matter !== "operator" ? linkTo("nodes", subject) : "";
 }
 
-// A summary line has a `link` of its own. In any other finding, the name of its subject is the link.
+// Renders one finding. A summary line links as a whole; otherwise only the job or node name is a link.
 function Finding({ finding }) {
     const { subject, text, link } = finding;
     return (

@@ -1,55 +1,58 @@
-// happenings.js - take-overs, cuts and nodes that were away, made of what each node noted (/v1/story).
+// happenings.js - derives takeovers, network partitions and node outages from the nodes' event logs (/v1/story).
 //
-// A node only knows whom it has lost sight of. Where two had lost each other at the same time both were alive, and
-// the network was cut; so a cut is known for one when it has healed, and until then the others are just away.
-import { ask, partsOf } from "./api.js";
+// A node only logs which peers it lost contact with. If two nodes lost each other at the same time, both were alive and
+// the network was partitioned. A partition can thus be recognized only after it heals; until then the other side
+// appears offline.
+import { ask, itemsOf } from "./api.js";
 
 const PAGE_COUNT_MAX = 8;
-const BLINK_MS = 3000; // a node that starts has to find the others first
+const OUTAGE_MS_MIN = 3000; // shorter outages are ignored: a starting node needs time to find its peers
 
-// { lines, cutMs, lastJob }; cutMs: there was too much, and from then on it is left out.
-async function askLines({ job, sinceMs, untilMs }, signal) {
+// Fetches event-log entries and returns { lines, cutMs, lastJob }. If there were too many, cutMs is the time from which
+// entries are missing.
+async function loadEntries({ job, sinceMs, untilMs }, signal) {
     const lines = [];
     let since_ms = sinceMs, lastJob;
     for (let page = 0; since_ms && page < PAGE_COUNT_MAX; page++) {
         const answer = await ask("/v1/story", { job, since_ms, until_ms: untilMs, fields: "at,node,job,kind,about" }, { signal });
-        lines.push(...partsOf(answer, "story").filter((line) => line.kind !== "other"));
-        lastJob = partsOf(answer, "story").findLast((line) => line.job)?.job ?? lastJob;
+        lines.push(...itemsOf(answer, "story").filter((line) => line.kind !== "other"));
+        lastJob = itemsOf(answer, "story").findLast((line) => line.job)?.job ?? lastJob;
         since_ms = answer.end.next_ms;
     }
     return { lines, cutMs: since_ms, lastJob };
 }
 
-// { lines, sinceMs, cutMs, hasAllOfNodes }. Thousands of jobs that change hands would hide what the nodes note of each
-// other; that also comes with the story of any one job.
-export async function askStory(question, signal) {
-    const { lines, cutMs, lastJob } = await askLines(question, signal);
-    const rest = cutMs && !question.job && lastJob && (await askLines({ ...question, job: lastJob, sinceMs: cutMs }, signal));
+// Fetches the event log and returns { lines, sinceMs, cutMs, hasAllOfNodes }. Thousands of takeovers can crowd out the
+// membership events. In that case the remaining ones are fetched through a single job's log, which includes them too.
+export async function loadEventLog(query, signal) {
+    const { lines, cutMs, lastJob } = await loadEntries(query, signal);
+    const rest = cutMs && !query.job && lastJob && (await loadEntries({ ...query, job: lastJob, sinceMs: cutMs }, signal));
     if (rest) lines.push(...rest.lines.filter((line) => !line.job));
-    return { lines, sinceMs: question.sinceMs, cutMs, hasAllOfNodes: rest && !rest.cutMs };
+    return { lines, sinceMs: query.sinceMs, cutMs, hasAllOfNodes: rest && !rest.cutMs };
 }
 
-// For each pair "seer node": [{ seer, node, kind, fromMs, toMs }]. A seer that starts anew has forgotten what it saw.
+// Returns a map from "observer node" to the periods in which the observer had no contact with the node: [{ observer,
+// node, kind, fromMs, toMs }]. A restart of the observer ends its open periods.
 function lossesOf({ lines, sinceMs }) {
     const losses = new Map(), starts = new Map(), open = new Map();
-    for (const { kind, node: seer, about: node, at_ms: atMs } of lines) {
+    for (const { kind, node: observer, about: node, at_ms: atMs } of lines) {
         if (kind === "started") {
-            open.get(seer)?.forEach((loss) => (loss.toMs = Math.min(loss.toMs, atMs)));
-            open.delete(seer);
-            starts.set(seer, atMs);
+            open.get(observer)?.forEach((loss) => (loss.toMs = Math.min(loss.toMs, atMs)));
+            open.delete(observer);
+            starts.set(observer, atMs);
         }
         if (!node) continue;
-        const key = `${seer} ${node}`, known = losses.get(key) ?? losses.set(key, []).get(key);
+        const key = `${observer} ${node}`, known = losses.get(key) ?? losses.set(key, []).get(key);
         if (known.at(-1)?.toMs !== Infinity) {
-            known.push({ seer, node, kind, fromMs: kind === "back" ? starts.get(seer) ?? sinceMs : atMs, toMs: Infinity });
-            (open.get(seer) ?? open.set(seer, []).get(seer)).push(known.at(-1));
+            known.push({ observer, node, kind, fromMs: kind === "back" ? starts.get(observer) ?? sinceMs : atMs, toMs: Infinity });
+            (open.get(observer) ?? open.set(observer, []).get(observer)).push(known.at(-1));
         }
         if (kind === "back") known.at(-1).toMs = atMs;
     }
     return losses;
 }
 
-function unite(bands) {
+function mergeBands(bands) {
     const united = [];
     for (const band of bands.sort((a, b) => a.node.localeCompare(b.node) || a.kind.localeCompare(b.kind) || a.fromMs - b.fromMs)) {
         const last = united.at(-1);
@@ -59,21 +62,23 @@ function unite(bands) {
     return united;
 }
 
-// { bands: [{ node, kind: "away" | "left" | "cut", fromMs, toMs }], takeovers: lines }. Cuts are as this node had them.
+// Returns { self, bands: [{ node, kind: "away" | "left" | "cut", fromMs, toMs }], takeovers }. Partitions ("cut") are
+// reported from this node's side.
 export function happeningsOf(story, members, now) {
     const self = members.find((member) => member.self)?.name, losses = lossesOf(story), bands = [];
     const gone = new Map(members.filter((member) => ["dead", "left", "unheard"].includes(member.state)).map((member) => [member.name, member]));
-    const startsOf = new Map(); // a node that ran all the while was not away, however long a new one took to find it
+    // Start times by node. A node that kept running was not offline, however long a new peer took to find it.
+    const startsOf = new Map();
     for (const { kind, node, at_ms } of story.lines) if (kind === "started") startsOf.set(node, [...(startsOf.get(node) ?? []), at_ms]);
-    const isLong = (loss) => loss.toMs - loss.fromMs > BLINK_MS || loss.kind !== "back";
-    for (const { seer, node, kind, fromMs, toMs } of [...losses.values()].flat().filter(isLong)) {
-        const hadLost = (one) => losses.get(`${one} ${seer}`)?.some((other) => isLong(other) && other.fromMs < toMs && other.toMs > fromMs);
-        const isCut = hadLost(node), isFromBeyond = seer !== self && (isCut || hadLost(self));
-        const starts = startsOf.get(node), wasSlow = kind === "back" && !isCut && starts?.[0] < fromMs && !starts.some((ms) => ms > fromMs - BLINK_MS && ms <= toMs);
+    const isLong = (loss) => loss.toMs - loss.fromMs > OUTAGE_MS_MIN || loss.kind !== "back";
+    for (const { observer, node, kind, fromMs, toMs } of [...losses.values()].flat().filter(isLong)) {
+        const hadLost = (one) => losses.get(`${one} ${observer}`)?.some((other) => isLong(other) && other.fromMs < toMs && other.toMs > fromMs);
+        const isCut = hadLost(node), isFromBeyond = observer !== self && (isCut || hadLost(self));
+        const starts = startsOf.get(node), wasSlow = kind === "back" && !isCut && starts?.[0] < fromMs && !starts.some((ms) => ms > fromMs - OUTAGE_MS_MIN && ms <= toMs);
         if (isFromBeyond || wasSlow || (toMs === Infinity && !gone.has(node))) continue;
         bands.push({ node, kind: isCut ? "cut" : kind === "left" ? "left" : "away", fromMs, toMs });
     }
     for (const { name, state, silent_ms } of gone.values())
         if (state !== "left" && silent_ms) bands.push({ node: name, kind: "away", fromMs: now - silent_ms, toMs: Infinity });
-    return { self, bands: unite(bands), takeovers: story.lines.filter((line) => line.kind === "takeover") };
+    return { self, bands: mergeBands(bands), takeovers: story.lines.filter((line) => line.kind === "takeover") };
 }

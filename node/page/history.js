@@ -1,47 +1,50 @@
-// history.js - the runs that the timeline has loaded: blocks of time, each a page of /v1/runs, and what to ask next.
+// history.js - the timeline's cache of runs. Each block is one page of /v1/runs and covers a range of time.
 //
-// A block has all due times from its sinceMs to its untilMs. Blocks never overlap, and what lies between two is not
-// loaded. One that may have changed is asked for again and replaced whole, so nothing is ever merged.
-import { ask, partsOf, runsWithTasks } from "./api.js";
+// A block holds all due times from its sinceMs to its untilMs. Blocks never overlap, and gaps between them are not
+// loaded yet. A block that may be stale is fetched again and replaced entirely, so rows are never merged.
+import { ask, itemsOf, runsWithTasks } from "./api.js";
 import { getGapMs, listen, nowMs } from "./live.js";
-import { askRetries } from "./retries.js";
+import { loadRetries } from "./retries.js";
 import { outcomeOf, toneOf } from "./words.js";
 
-// What a run puts on the canvas. Of the first five the highest is seen where several meet.
-export const QUIET = 1, GOOD = 2, BUSY = 4, WARN = 8, BAD = 16, DOUBLE = 32, LATE = 64;
+// Bit flags that say how a run is drawn. Where runs overlap, the highest of the first five flags wins.
+export const QUIET = 1, GOOD = 2, BUSY = 4, WARN = 8, BAD = 16, DUPLICATE = 32, LATE = 64;
 export const TONE_BITS = 31;
 export const ROW_COUNT_MAX = 250000;
 
 const MARKS = { quiet: QUIET, good: GOOD, busy: BUSY, warn: WARN, bad: BAD };
 const FIELDS = "job,run,due,last_due,count,attempt,node,outcome,reason,started,ended,jitter_ms,part_count,part,parts,duplicate_count,cause";
 const PAGE_LIMIT = 200;
-const YOUNG_MS = 30000; // so long after a due time records about it are still to be expected, also without an event
-const AGAIN_MS = { told: 500, young: 3000, open: 20000, partial: 300000 };
-const REST_FACTOR = 10; // what is asked again keeps the fleet busy for a tenth of the time at most
+const YOUNG_MS = 30000; // records may still arrive this long after a due time, even without an event
+const AGAIN_MS = { invalidated: 500, young: 3000, open: 20000, partial: 300000 };
+const REST_FACTOR = 10; // reloads keep the fleet busy for at most a tenth of the time
 const RETRY_MS = 3000;
-const LOOK_BACK_MS = 86400000, LOOK_BACK_ROW_COUNT = 1000; // for long runs that were due before the window
+// Also load this far before the window, to find long runs that extend into it.
+const LOOK_BACK_MS = 86400000, LOOK_BACK_ROW_COUNT = 1000;
 
 const didNotRun = (row) => !row.node || ["missed", "blocked", "skipped"].includes(row.outcome);
 
-// Each run of a double is a row; its due time's row has only the one that counts.
-async function askPage(question, signal) {
-    const answer = await ask("/v1/runs", { ...question, limit: PAGE_LIMIT, fields: FIELDS }, { signal });
-    const rows = runsWithTasks(answer).filter((row) => !row.part_count); // no command runs for a whole
-    const doubled = rows.filter((row) => row.duplicate_count), known = new Set(doubled.map((row) => row.run));
-    for (let until_ms = doubled[0]?.due_ms; until_ms; ) {
-        const more = { ...question, since_ms: doubled.at(-1).due_ms, until_ms, duplicates: true, limit: PAGE_LIMIT, fields: FIELDS };
-        const doubles = await ask("/v1/runs", more, { signal });
-        for (const row of partsOf(doubles, "run")) if (!known.has(row.run)) rows.push({ ...row, duplicate_count: 1, isSecond: true });
-        until_ms = doubles.end.next_ms;
+// Fetches one page of runs. The API lists only the authoritative run of each due time, so duplicate runs and running
+// retries are fetched separately and added as rows.
+async function loadRuns(query, signal) {
+    const answer = await ask("/v1/runs", { ...query, limit: PAGE_LIMIT, fields: FIELDS }, { signal });
+    // A fan-out run has no command; only its tasks are drawn
+    const rows = runsWithTasks(answer).filter((row) => !row.part_count);
+    const duplicated = rows.filter((row) => row.duplicate_count), known = new Set(duplicated.map((row) => row.run));
+    for (let until_ms = duplicated[0]?.due_ms; until_ms; ) {
+        const more = { ...query, since_ms: duplicated.at(-1).due_ms, until_ms, duplicates: true, limit: PAGE_LIMIT, fields: FIELDS };
+        const duplicates = await ask("/v1/runs", more, { signal });
+        for (const row of itemsOf(duplicates, "run")) if (!known.has(row.run)) rows.push({ ...row, duplicate_count: 1, isSecond: true });
+        until_ms = duplicates.end.next_ms;
     }
-    return { rows: [...rows, ...(await askRetries(rows, signal))], end: answer.end };
+    return { rows: [...rows, ...(await loadRetries(rows, signal))], end: answer.end };
 }
 
 export class History {
-    blocks = []; // the newest first
-    places = []; // { node, job } of each that a row was about; node "": it did not run
+    blocks = []; // newest first
+    places = []; // distinct { node, job } pairs of the loaded rows; node is "" for due times that did not run
     rowCount = 0;
-    isFull = false; // the window has more runs than are held
+    isFull = false; // true if the window contains more runs than the cache can hold
     error = null;
     #placeIndexes = new Map();
     #freeMs = 0;
@@ -57,7 +60,8 @@ export class History {
         return this.#placeIndexes.get(key);
     }
 
-    // Infinity stands for now: the start of what waits, the end of what runs.
+    // Packs rows into typed arrays for drawing. Infinity means "now": the start of a waiting run or the end of a
+    // running one.
     #makeBlock(rows, facts) {
         const [due, start, end] = [0, 0, 0].map(() => new Float64Array(rows.length));
         const place = new Uint32Array(rows.length), mark = new Uint8Array(rows.length);
@@ -68,7 +72,7 @@ export class History {
             due[i] = row.isRetry ? start[i] : Math.min(row.due_ms + row.jitter_ms, start[i]);
             end[i] = isOpen ? Infinity : Math.max(start[i], hasRun ? row.ended_ms : row.last_due_ms ?? 0);
             place[i] = this.#placeOf(row);
-            mark[i] = MARKS[toneOf(outcomeOf(row))] | (row.duplicate_count ? DOUBLE : 0);
+            mark[i] = MARKS[toneOf(outcomeOf(row))] | (row.duplicate_count ? DUPLICATE : 0);
             lastMs = Math.max(lastMs, end[i]);
         });
         return { ...facts, rows, due, start, end, place, mark, lastMs };
@@ -81,17 +85,18 @@ export class History {
 
     async #loadPage(sinceMs, untilMs, signal) {
         const askedMs = nowMs();
-        const { rows, end } = await askPage({ job: this.job, since_ms: sinceMs, until_ms: untilMs }, signal);
+        const { rows, end } = await loadRuns({ job: this.job, since_ms: sinceMs, until_ms: untilMs }, signal);
         const facts = { sinceMs: end.next_ms ? end.next_ms + 1 : sinceMs, untilMs, askedMs, silent: end.unreachable.join(), note: end.text };
         return this.#makeBlock(rows, facts);
     }
 
-    // Until it is whole, the old stays. What has settled gets blocks of its own, which are not asked for again.
+    // Reloads a range, keeping the old blocks until all pages have arrived. Due times too old to change go into
+    // separate blocks, which need no further reloads.
     async #reload({ sinceMs, untilMs }, signal) {
         const begunMs = performance.now(), settledMs = nowMs() - YOUNG_MS, fresh = [];
         for (let atMs = untilMs; atMs >= sinceMs; atMs = fresh.at(-1).sinceMs - 1) {
-            const isParted = atMs > settledMs && sinceMs < settledMs - YOUNG_MS;
-            fresh.push(await this.#loadPage(isParted ? settledMs + 1 : sinceMs, atMs, signal));
+            const isSplit = atMs > settledMs && sinceMs < settledMs - YOUNG_MS;
+            fresh.push(await this.#loadPage(isSplit ? settledMs + 1 : sinceMs, atMs, signal));
         }
         this.#keep([...this.blocks.filter((block) => block.untilMs < sinceMs || block.sinceMs > untilMs), ...fresh]);
         this.#reloadCount++;
@@ -99,13 +104,13 @@ export class History {
     }
 
     #isStale(block, now) {
-        const why = block.toldMs >= block.askedMs ? "told" : block.untilMs > block.askedMs - YOUNG_MS ? "young"
+        const why = block.invalidatedMs >= block.askedMs ? "invalidated" : block.untilMs > block.askedMs - YOUNG_MS ? "young"
             : block.lastMs === Infinity ? "open" : block.silent ? "partial" : "";
         return now - block.askedMs >= AGAIN_MS[why];
     }
 
-    // Of the stale blocks that can be seen, in turns the newest and the one that has waited longest. The young ones go
-    // together, up to now.
+    // Picks the next visible stale range to reload, alternating between the newest block and the least recently loaded.
+    // Recent blocks are reloaded together, up to the present.
     #findStale({ fromMs, toMs }, now) {
         const seen = this.blocks.filter((block) => block.lastMs >= fromMs && block.sinceMs <= toMs && this.#isStale(block, now));
         const next = this.#reloadCount % 2 ? seen.reduce((a, b) => (b.askedMs < a.askedMs ? b : a), seen[0]) : seen[0];
@@ -114,7 +119,8 @@ export class History {
         return { sinceMs: Math.min(next.sinceMs, young.at(-1)?.sinceMs ?? Infinity), untilMs: Math.max(now, this.blocks[0].untilMs) };
     }
 
-    // What is not loaded from one time to the other, the newest first. The last moments are left to the young blocks.
+    // Returns the ranges between the two times that are not loaded, newest first. The last few seconds are excluded,
+    // because reloading the recent blocks covers them.
     gaps(fromMs, toMs) {
         const found = [], now = nowMs();
         let untilMs = Math.floor(Math.min(toMs, this.blocks[0]?.untilMs > now - YOUNG_MS ? this.blocks[0].untilMs : now));
@@ -126,7 +132,8 @@ export class History {
         return found;
     }
 
-    // A margin is loaded too, in steps, so that not each pixel of a move is a question.
+    // Returns the next range to load. The window is rounded outwards, so that panning does not send a request per
+    // pixel.
     #findGap({ fromMs, toMs }) {
         const stepMs = 2 ** Math.floor(Math.log2((toMs - fromMs) / 2));
         const sinceMs = Math.floor(fromMs / stepMs) * stepMs, untilMs = Math.ceil(toMs / stepMs) * stepMs;
@@ -139,7 +146,7 @@ export class History {
         return this.gaps(sinceMs, untilMs)[0] ?? (looksBack ? this.gaps(backMs, sinceMs)[0] : undefined);
     }
 
-    // False: there was nothing to do.
+    // Reloads one stale range or loads one gap. Returns false if there was nothing to do.
     async #step(window, signal) {
         const stale = performance.now() >= this.#freeMs && this.#findStale(window, nowMs());
         const gap = !stale && this.#findGap(window);
@@ -148,24 +155,25 @@ export class History {
         return Boolean(stale || gap);
     }
 
-    // Who comes back may know of what was loaded without it; and while nobody listened anything may have happened.
-    #hear(name, data) {
+    // Marks the blocks that an event makes stale. A returning node may have runs that a partial result lacked, and any
+    // block may have changed while the event stream was disconnected.
+    #handleEvent(name, data) {
         const now = nowMs(), isOurs = name === "run" && (!this.job || data.job === this.job);
         for (const block of this.blocks) {
             const isHit = isOurs && data.due_ms <= (block === this.blocks[0] ? Infinity : block.untilMs) && (data.last_due_ms ?? data.due_ms) >= block.sinceMs;
             const isRetry = isOurs && data.attempt > 1 && data.cause && block.rows.some((row) => row.cause === data.cause);
-            if (isHit || isRetry || (name === "open" && block.askedMs < now - YOUNG_MS) || (name === "member" && block.silent)) block.toldMs = now;
+            if (isHit || isRetry || (name === "open" && block.askedMs < now - YOUNG_MS) || (name === "member" && block.silent)) block.invalidatedMs = now;
         }
     }
 
-    // Loads what getWindow() shows, and keeps it true, until the signal says stop.
+    // Loads the range that getWindow() returns and keeps it up to date until `signal` is aborted.
     async follow(getWindow, onChange, signal) {
         let wake;
         const unlisten = listen((name, data) => {
-            this.#hear(name, data);
+            this.#handleEvent(name, data);
             wake?.();
         });
-        this.#hear("open");
+        this.#handleEvent("open");
         while (!signal.aborted) {
             const begunMs = performance.now();
             let restMs = 100;
@@ -188,7 +196,7 @@ export class History {
         unlisten();
     }
 
-    // visit(block, index) for each row that has something between the two times.
+    // Calls visit(block, index) for each row that overlaps the given time range.
     visit(fromMs, toMs, visit) {
         for (const block of this.blocks) {
             if (block.lastMs < fromMs || block.sinceMs > toMs) continue;

@@ -1,10 +1,10 @@
-// job.jsx - one job: how it stands, what can be done with it, whose it is and would be, and its runs.
+// job.jsx - the view of one job: status, actions, current and failover owner, and recent runs.
 import { useState } from "preact/hooks";
-import { partsOf, turnsOf } from "./api.js";
-import { kinds, nowMs, useAsk } from "./live.js";
-import { Caveat, Facts, Lines, NodeLink, Relative, Section, Sentence, State } from "./parts.jsx";
-import { Outcome, ReadOnly, usePerson, useSigning } from "./person.jsx";
-import { TURN_COUNT } from "./retries.js";
+import { itemsOf, queueEntriesOf } from "./api.js";
+import { kinds, nowMs, useQuery } from "./live.js";
+import { LoadState, Facts, Lines, NodeLink, Relative, Section, Sentence, State } from "./parts.jsx";
+import { Outcome, ReadOnly, useOperator, useSigning } from "./person.jsx";
+import { QUEUE_LIMIT } from "./retries.js";
 import { linkTo } from "./route.js";
 import { RUN_FIELDS, RunTable, Strip, runsOf } from "./rows.jsx";
 import { shortJob, time } from "./words.js";
@@ -12,11 +12,12 @@ import { shortJob, time } from "./words.js";
 const RUN_COUNT = 25;
 const FIELDS = "name,version,when_text,where_text,owner,keepers,paused,next_times,last,problem,needs_attention,conflict_count";
 
-// The jobs that run on any node; of one job, or of all. A job's own `running` is about the node that was asked.
+// Returns the names of the jobs running on any node, optionally limited to `job`. A job's `running` field cannot be
+// used, because it covers only the queried node.
 export function useRunning(job) {
     const on = (name, data) => name === "member" || (name === "run" && (!job || data.job === job));
-    const { answer } = useAsk("/v1/queue", { job, limit: job ? 1 : TURN_COUNT, fields: "runs,job,state" }, { on, everyMs: 5000 });
-    return new Set(turnsOf(answer).filter(({ state }) => state === "running").map((turn) => turn.job));
+    const { answer } = useQuery("/v1/queue", { job, limit: job ? 1 : QUEUE_LIMIT, fields: "runs,job,state" }, { on, everyMs: 5000 });
+    return new Set(queueEntriesOf(answer).filter(({ state }) => state === "running").map((turn) => turn.job));
 }
 
 export function JobState({ job, running }) {
@@ -26,14 +27,14 @@ export function JobState({ job, running }) {
 }
 
 function Actions({ job }) {
-    const person = usePerson(), signing = useSigning(), { name } = job;
+    const person = useOperator(), signing = useSigning(), { name } = job;
     const act = (action, done) => () => signing.sign(action, { job: job.name }, done);
     if (!person?.canSign) return <ReadOnly person={person} command={`katydid edit ${name}`} />;
     return (
         <>
             <div class="tools">
-                <button onClick={act("run", `${name} was told to run.`)}>Run now</button>
-                <button onClick={job.paused ? act("resume", `${name} goes on.`) : act("pause", `${name} is paused.`)}>
+                <button onClick={act("run", `Requested a run of ${name}.`)}>Run now</button>
+                <button onClick={job.paused ? act("resume", `${name} is resumed.`) : act("pause", `${name} is paused.`)}>
                     {job.paused ? "Resume" : "Pause"}
                 </button>
                 <a class="button" href={linkTo("edit", name)}>Edit</a>
@@ -43,22 +44,22 @@ function Actions({ job }) {
     );
 }
 
-// Who would own it without a node: at first without its owner.
-function Heir({ job }) {
+// Shows which node would own the job if the selected node failed. The current owner is selected initially.
+function Failover({ job }) {
     const [chosen, setChosen] = useState(""), dead = chosen || job.owner;
-    const members = partsOf(useAsk("/v1/members", { fields: "name,state" }, { on: kinds("member") }).answer, "member");
-    const asked = useAsk("/v1/owner", { job: job.name, names: dead }, { on: kinds("member", "job") });
-    const [heir] = partsOf(asked.answer, "owner");
+    const members = itemsOf(useQuery("/v1/members", { fields: "name,state" }, { on: kinds("member") }).answer, "member");
+    const asked = useQuery("/v1/owner", { job: job.name, names: dead }, { on: kinds("member", "job") });
+    const [heir] = itemsOf(asked.answer, "owner");
     const names = new Set([dead, ...members.filter(({ state }) => state === "alive").map(({ name }) => name)]);
-    if (heir?.per_node) return "each of its nodes runs it for itself; nobody stands in";
+    if (heir?.per_node) return "no failover: each node runs this job independently";
     return (
         <span class="heir">
-            <select aria-label="The node that dies" value={dead} onChange={({ target }) => setChosen(target.value)}>
+            <select aria-label="Node assumed to fail" value={dead} onChange={({ target }) => setChosen(target.value)}>
                 {[...names].sort().map((name) => <option key={name}>{name}</option>)}
             </select>{" "}
             <output>
                 {asked.error?.message}
-                {heir && !heir.owner && <State word="nobody could run it" tone="warn" />}
+                {heir && !heir.owner && <State word="no other node could run it" tone="warn" />}
                 {heir?.owner && <><NodeLink name={heir.owner} /> would {heir.owner === job.owner ? "keep it" : "take it over"}</>}
             </output>
         </span>
@@ -66,11 +67,11 @@ function Heir({ job }) {
 }
 
 function Definition({ job }) {
-    const asked = useAsk("/person/job", { job: job.name }, { on: (name, data) => name === "job" && data.name === job.name, everyMs: 60000 });
+    const asked = useQuery("/person/job", { job: job.name }, { on: (name, data) => name === "job" && data.name === job.name, everyMs: 60000 });
     return (
         <Section title="Definition" aside={asked.answer && `version ${job.version}, signed by ${asked.answer.by}`}>
             {asked.answer && <Lines text={asked.answer.text} />}
-            <Caveat of={asked} />
+            <LoadState of={asked} />
         </Section>
     );
 }
@@ -79,19 +80,20 @@ const nextTimes = ({ next_times }) =>
     next_times?.map(Date.parse).map((atMs) => <div>{time(atMs, nowMs())} <span class="quiet"><Relative atMs={atMs} /></span></div>);
 
 export function Job({ subject }) {
-    const name = shortJob(subject), person = usePerson(), running = useRunning(name);
-    const pace = { on: (kind, data) => kind === "member" || (data?.job ?? data?.name) === name, everyMs: 5000 };
-    const asked = useAsk("/v1/job", { job: name, fields: FIELDS }, pace);
-    const history = useAsk("/v1/runs", { job: name, limit: RUN_COUNT, fields: RUN_FIELDS }, pace);
-    const told = partsOf(asked.answer, "job").find(({ when_text }) => when_text), runs = runsOf(history.answer);
-    const job = told && { ...told, name }; // the buttons sign for the job in the heading, whichever the agent tells of
+    const name = shortJob(subject), person = useOperator(), running = useRunning(name);
+    const refresh = { on: (kind, data) => kind === "member" || (data?.job ?? data?.name) === name, everyMs: 5000 };
+    const asked = useQuery("/v1/job", { job: name, fields: FIELDS }, refresh);
+    const history = useQuery("/v1/runs", { job: name, limit: RUN_COUNT, fields: RUN_FIELDS }, refresh);
+    const found = itemsOf(asked.answer, "job").find(({ when_text }) => when_text), runs = runsOf(history.answer);
+    // The buttons must sign for the job named in the heading, whatever name the agent returns.
+    const job = found && { ...found, name };
     return (
         <>
             <h1>{name} {job?.paused && <small class="state warn">paused</small>}</h1>
-            {job ? <Actions job={job} /> : <Caveat of={asked.answer ? { error: new Error(asked.answer.end.text) } : asked} />}
+            {job ? <Actions job={job} /> : <LoadState of={asked.answer ? { error: new Error(asked.answer.end.text) } : asked} />}
             {job?.problem && <p class={`note ${job.needs_attention ? "bad" : ""}`}><Sentence text={job.problem} /></p>}
             {job?.conflict_count > 0 && (
-                <p class="note warn">It was changed in two places at once. <a href={linkTo("edit", name)}>Settle it</a></p>
+                <p class="note warn">This job has conflicting edits. <a href={linkTo("edit", name)}>Resolve the conflict</a></p>
             )}
             <div class="columns around">
                 {job && (
@@ -99,19 +101,19 @@ export function Job({ subject }) {
                         <Facts facts={[
                             ["When", job.when_text],
                             ["Where", job.where_text],
-                            ["Last", <JobState job={job} running={running} />],
+                            ["Last run", <JobState job={job} running={running} />],
                             [job.paused ? "Next, if resumed" : "Next", nextTimes(job)],
-                            ["Owner", job.owner ? <NodeLink name={job.owner} /> : "nobody"],
-                            ["Records at", job.keepers.join(", ")],
-                            ["If this dies", job.owner && <Heir job={job} />],
+                            ["Owner", job.owner ? <NodeLink name={job.owner} /> : "none"],
+                            ["Replicas", job.keepers.join(", ")],
+                            ["If a node fails", job.owner && <Failover job={job} />],
                         ]} />
                     </Section>
                 )}
                 {(job || runs.length > 0) && (
                     <Section title="Runs" aside={<Strip runs={runs} />}>
                         <RunTable runs={runs} />
-                        {history.answer && !runs.length && <p class="quiet">Nothing has been due yet.</p>}
-                        <Caveat of={history} />
+                        {history.answer && !runs.length && <p class="quiet">No runs yet.</p>}
+                        <LoadState of={history} />
                     </Section>
                 )}
                 {job && person?.isServed && <Definition job={job} />}

@@ -1,18 +1,19 @@
-// jobs.jsx - the list of jobs, a page at a time: the node searches and counts. #/jobs?search=&show=&node=&after=
+// jobs.jsx - the paginated job list; searching and counting happen on the node. Route:
+// #/jobs?search=&show=&node=&after=
 import { useEffect } from "preact/hooks";
-import { partsOf } from "./api.js";
+import { itemsOf } from "./api.js";
 import { Job, JobState, useRunning } from "./job.jsx";
-import { kinds, useAsk } from "./live.js";
+import { kinds, useQuery } from "./live.js";
 import { NoJobs } from "./now.jsx";
-import { Caveat, JobLink, NodeLink, Relative, Search, Sentence, State, Table } from "./parts.jsx";
-import { usePerson } from "./person.jsx";
+import { LoadState, JobLink, NodeLink, Relative, Search, Sentence, State, Table } from "./parts.jsx";
+import { useOperator } from "./person.jsx";
 import { go, linkTo, replace } from "./route.js";
 import { JobStrip } from "./rows.jsx";
 import { count, number } from "./words.js";
 
 const PAGE_COUNT = 50;
 const FIELDS = "name,when_text,where_text,owner,paused,next,last,problem,conflict_count,job_count,match_count";
-const FILTERS = [["", "All"], ["failed", "Need you"], ["paused", "Paused"], ["conflicts", "Conflicts"]];
+const FILTERS = [["", "All"], ["failed", "Failing"], ["paused", "Paused"], ["conflicts", "Conflicts"]];
 
 const columnsOf = (running) => [
     ["Job", (job) => (
@@ -23,7 +24,7 @@ const columnsOf = (running) => [
     ), "name"],
     ["When", (job) => job.when_text, "wide"],
     ["Where", (job) => job.where_text, "wide"],
-    ["Last", (job) => <JobState job={job} running={running} />, "last"],
+    ["Last run", (job) => <JobState job={job} running={running} />, "last"],
     ["Outcomes", (job) => <JobStrip job={job.name} />, "outcomes"],
     ["Next", (job) => (job.paused ? <span class="state warn">paused</span> : <Relative atMs={job.next_ms} isAhead />), "tight next"],
     ["Owner", (job) => <NodeLink name={job.owner} />, "wide"],
@@ -32,12 +33,12 @@ const columnsOf = (running) => [
 function List({ query: { search = "", show = "", node = "", after = "" } }) {
     const parameters = { search: search.trim(), node, after };
     for (const [name] of FILTERS) parameters[name] = name && name === show;
-    // One more than is shown tells whether there is another page.
-    const asked = useAsk("/v1/jobs", { ...parameters, limit: PAGE_COUNT + 1, fields: FIELDS },
+    // Request one extra row to find out whether there is a next page.
+    const asked = useQuery("/v1/jobs", { ...parameters, limit: PAGE_COUNT + 1, fields: FIELDS },
         { on: kinds("run", "job", "member"), everyMs: 5000, keeps: true });
-    const found = partsOf(asked.answer, "job"), jobs = found.slice(0, PAGE_COUNT), [tally] = partsOf(asked.answer, "tally");
+    const found = itemsOf(asked.answer, "job"), jobs = found.slice(0, PAGE_COUNT), [tally] = itemsOf(asked.answer, "tally");
     const link = (change) => linkTo("jobs", "", { search, show, node, ...change });
-    const person = usePerson(), running = useRunning(), isFiltered = search || show || node;
+    const person = useOperator(), running = useRunning(), isFiltered = search || show || node;
     useEffect(() => void scrollTo(0, 0), [after]);
     return (
         <>
@@ -58,7 +59,7 @@ function List({ query: { search = "", show = "", node = "", after = "" } }) {
                 {after && <a class="button" href={link({})}>First page</a>}
                 {found.length > PAGE_COUNT && <a class="button" href={link({ after: jobs.at(-1).name })}>Next page</a>}
             </div>
-            <Caveat of={asked} />
+            <LoadState of={asked} />
         </>
     );
 }

@@ -1,48 +1,49 @@
-// live.js - keeps what is shown true: one stream of events for the tab, and answers that are asked for again.
+// live.js - live updates: one server-sent event stream per tab, and hooks that refetch data when events arrive.
 //
-// A browser has six connections to a host for all its tabs, so a hidden tab gives its stream up and asks nothing.
+// Browsers allow six connections per host across all tabs, so a hidden tab closes its stream and sends no requests.
 import { useEffect, useLayoutEffect, useState } from "preact/hooks";
 import { ask, queryOf, stream } from "./api.js";
 
 const RETRY_MS_MIN = 500, RETRY_MS_MAX = 5000;
-const BEGIN_MS_MAX = 500; // a proxy may hold a stream back
-const SILENCE_MS_MAX = 45000; // the node sends heartbeats
-const GAP_MS_MIN = 250; // between two askings of one question, in the long run
-const GAP_MS_PER_NODE = 15; // many questions are passed on to every node
-const BURST_COUNT = 4; // so many need not keep that gap: a run is claimed, starts and ends in a moment
-const REST_FACTOR = 10; // a question keeps the node busy for a tenth of the time at most
+const BEGIN_MS_MAX = 500; // maximum wait for the stream to open, since a proxy may buffer it
+const SILENCE_MS_MAX = 45000; // reconnect after this long without data; the node sends heartbeats
+const GAP_MS_MIN = 250; // minimum average interval between repeats of one request
+const GAP_MS_PER_NODE = 15; // the interval grows with the fleet, because many queries are forwarded to every node
+const BURST_COUNT = 4; // requests allowed in a burst: a run's claim, start and end can arrive almost at once
+const REST_FACTOR = 10; // a repeated request keeps the node busy for at most a tenth of the time
 
 const listeners = new Set();
-let lostMs = 0; // since when there is no stream; 0: there is one, or the first is being opened
-let isBegun = false; // what is asked before the stream is open has to be asked again, so the first questions wait for it
+let lostMs = 0; // time when the stream was lost, or 0 if it is connected or opening for the first time
+let isStarted = false; // The first requests wait for the stream to open; otherwise they would have to be repeated.
 let aheadMs = 0, gapMs = GAP_MS_MIN;
 
-// listener(name, data) hears each event, and "open" and "lost" of the stream: what happened between is not told.
+// Subscribes listener(name, data) to all events and returns a function that unsubscribes. "lost" and "open" report the
+// state of the stream; events between the two are not replayed.
 export function listen(listener) {
     listeners.add(listener);
     return () => listeners.delete(listener);
 }
 
-const tell = (name, data) => listeners.forEach((listener) => listener(name, data));
+const emit = (name, data) => listeners.forEach((listener) => listener(name, data));
 
 function begin() {
-    isBegun = true;
-    tell("open");
+    isStarted = true;
+    emit("open");
 }
 
-// The time by the node's clock, which the reader's need not share.
+// Returns the current time on the node's clock, which may differ from the browser's.
 export const nowMs = () => Date.now() + aheadMs;
 
-// The least rest between two askings of the whole fleet.
+// Returns the minimum interval between two fleet-wide queries.
 export const getGapMs = () => gapMs;
 
-// Takes a status that has just come.
+// Updates the clock offset and the request interval from a fresh /v1/status reply.
 export function setNode({ time_ms: wallMs, members }) {
     aheadMs = Math.abs(wallMs - Date.now()) > 3000 ? wallMs - Date.now() : 0;
     gapMs = Math.max(GAP_MS_MIN, GAP_MS_PER_NODE * members.alive);
 }
 
-// Follows the events until the function that is returned is called.
+// Opens the event stream and reconnects with exponential backoff. Returns a function that disconnects.
 export function connect() {
     let current, timer, retryMs = RETRY_MS_MIN;
     const stop = () => {
@@ -58,22 +59,22 @@ export function connect() {
         stop();
         if (document.hidden) return;
         const own = (current = new AbortController());
-        const onHeard = () => after(SILENCE_MS_MAX, () => own.abort());
+        const onActivity = () => after(SILENCE_MS_MAX, () => own.abort());
         const onOpen = () => {
             [lostMs, retryMs] = [0, RETRY_MS_MIN];
             begin();
         };
-        onHeard();
-        await stream("/v1/events", {}, { signal: own.signal, onOpen, onHeard, onEvent: tell }).catch(() => {});
+        onActivity();
+        await stream("/v1/events", {}, { signal: own.signal, onOpen, onActivity, onEvent: emit }).catch(() => {});
         if (current !== own) return;
         lostMs ||= nowMs();
-        tell("lost");
+        emit("lost");
         after(retryMs, follow);
         retryMs = Math.min(2 * retryMs, RETRY_MS_MAX);
     }
     document.addEventListener("visibilitychange", follow);
     follow();
-    setTimeout(() => isBegun || begin(), BEGIN_MS_MAX);
+    setTimeout(() => isStarted || begin(), BEGIN_MS_MAX);
     return () => {
         document.removeEventListener("visibilitychange", follow);
         stop();
@@ -86,7 +87,7 @@ export function useLostMs() {
     return value;
 }
 
-// The node's time, anew each second.
+// Returns the node's current time and re-renders the component every second.
 export function useNow() {
     const [, setTick] = useState(0);
     useEffect(() => {
@@ -96,22 +97,23 @@ export function useNow() {
     return nowMs();
 }
 
-// Runs `load` now and after each wish(), one at a time and at a pace that the node can bear.
-function paced(load, everyMs, signal) {
-    let isBusy = false, isWished = false, freeMs = 0, timer;
+// Calls `load` now and then every `everyMs`, one call at a time and rate-limited. Returns a function that requests an
+// earlier reload.
+function rateLimited(load, everyMs, signal) {
+    let isBusy = false, isPending = false, freeMs = 0, timer;
     async function run() {
-        if (signal.aborted || document.hidden) return (isBusy = false); // "open" wishes again
-        const begunMs = performance.now();
-        isWished = false;
+        if (signal.aborted || document.hidden) return (isBusy = false); // the next "open" event triggers a reload
+        const startedMs = performance.now();
+        isPending = false;
         await load();
         const endedMs = performance.now();
-        freeMs = Math.max(freeMs, begunMs) + Math.max(gapMs, Math.min(REST_FACTOR * (endedMs - begunMs), everyMs));
+        freeMs = Math.max(freeMs, startedMs) + Math.max(gapMs, Math.min(REST_FACTOR * (endedMs - startedMs), everyMs));
         isBusy = false;
-        if (isWished) wish();
-        else timer = setTimeout(wish, everyMs);
+        if (isPending) refresh();
+        else timer = setTimeout(refresh, everyMs);
     }
-    function wish() {
-        isWished = true;
+    function refresh() {
+        isPending = true;
         if (isBusy) return;
         isBusy = true;
         clearTimeout(timer);
@@ -119,24 +121,24 @@ function paced(load, everyMs, signal) {
         if (waitMs > 0) timer = setTimeout(run, waitMs);
         else run();
     }
-    if (isBegun) wish();
-    return wish;
+    if (isStarted) refresh();
+    return refresh;
 }
 
-// { answer, error } of load(signal), which is called anew when `key` changes (none: nothing is asked), after the
-// events for which on(name, data) holds, and every so often. An answer stays while the next is on its way or
-// has failed; after a change of the key only with `keeps`.
+// Returns { answer, error } from load(signal). Reloads when `key` changes, after events for which on(name, data) is
+// true, and every `everyMs`. A falsy key loads nothing. The previous answer is kept during a reload or after a failed
+// one, but across a key change only if `keeps` is set.
 export function useLoad(key, load, { on, everyMs = 15000, keeps = false } = {}) {
     const [state, setState] = useState({});
     useLayoutEffect(() => {
         if (!key) return;
         const control = new AbortController();
         const show = (change) => control.signal.aborted || setState(change);
-        const wish = paced(() => load(control.signal).then(
+        const refresh = rateLimited(() => load(control.signal).then(
             (answer) => show({ key, answer }),
             (error) => show((old) => ({ key, error, answer: old.key === key && error.status !== 404 ? old.answer : undefined })),
         ), everyMs, control.signal);
-        const unlisten = listen((name, data) => (name === "open" || on?.(name, data)) && wish());
+        const unlisten = listen((name, data) => (name === "open" || on?.(name, data)) && refresh());
         return () => {
             unlisten();
             control.abort();
@@ -145,9 +147,9 @@ export function useLoad(key, load, { on, everyMs = 15000, keeps = false } = {}) 
     return key && (keeps || state.key === key) ? state : {};
 }
 
-// The same for one question to the API.
-export const useAsk = (path, parameters, options) =>
+// Calls useLoad for a single API request.
+export const useQuery = (path, parameters, options) =>
     useLoad(path && path + queryOf(parameters), (signal) => ask(path, parameters, { signal }), options);
 
-// For `on`: events of these kinds.
+// Returns a predicate for the `on` option that matches events with any of these names.
 export const kinds = (...names) => (name) => names.includes(name);

@@ -1,30 +1,30 @@
-// nodes.jsx - the nodes, those in trouble first; and one node, with what would happen if it died.
-import { partsOf } from "./api.js";
+// nodes.jsx - the node list, unhealthy nodes first, and the view of one node, including the effect of its failure.
+import { itemsOf } from "./api.js";
 import { Findings } from "./findings.jsx";
-import { kinds, useAsk } from "./live.js";
-import { Caveat, Facts, JobLink, NodeLink, Search, Section, State, Table } from "./parts.jsx";
+import { kinds, useQuery } from "./live.js";
+import { LoadState, Facts, JobLink, NodeLink, Search, Section, State, Table } from "./parts.jsx";
 import { linkTo, replace } from "./route.js";
-import { TurnTable } from "./rows.jsx";
+import { QueueTable } from "./rows.jsx";
 import { count, duration, number, size } from "./words.js";
 
-const JOB_COUNT = 20, TURN_COUNT = 20;
-export const TROUBLE_FIELDS = "id,name,state,isolated,takes_work,clock_trusted,silent_ms,clone_address";
-const LIST_FIELDS = `${TROUBLE_FIELDS},self,labels,version,clock_offset_ms`;
+const JOB_COUNT = 20, QUEUE_LIMIT = 20;
+export const HEALTH_FIELDS = "id,name,state,isolated,takes_work,clock_trusted,silent_ms,clone_address";
+const LIST_FIELDS = `${HEALTH_FIELDS},self,labels,version,clock_offset_ms`;
 const DISKS = { full: "disk full", failed: "disk failed" };
 
-export function troubleOf(member) {
-    if (member.state === "dead") return `away for ${duration(member.silent_ms, 1)}`;
-    if (member.state === "suspect") return `silent for ${duration(member.silent_ms, 1)}`;
-    if (member.state === "unheard") return "does its agent run?";
+export function problemOf(member) {
+    if (member.state === "dead") return `offline for ${duration(member.silent_ms, 1)}`;
+    if (member.state === "suspect") return `unresponsive for ${duration(member.silent_ms, 1)}`;
+    if (member.state === "unheard") return "is its agent running?";
     if (member.state === "left") return "";
-    if (member.clone_address) return "lives twice";
+    if (member.clone_address) return "cloned";
     if (member.isolated) return "isolated";
-    return DISKS[member.meter?.storage] ?? (!member.takes_work ? "takes no work" : member.clock_trusted ? "" : "clock not trusted");
+    return DISKS[member.meter?.storage] ?? (!member.takes_work ? "not accepting jobs" : member.clock_trusted ? "" : "clock not trusted");
 }
 
-export const isUnwell = (member) => troubleOf(member) !== "";
-// Those that are here and unwell come before those that are away, which may be hundreds.
-const rankOf = (member) => (member.state === "left" ? 3 : !isUnwell(member) ? 2 : member.state === "alive" ? 0 : 1);
+export const isUnhealthy = (member) => problemOf(member) !== "";
+// Sort rank of a node. Unhealthy live nodes come before offline ones, of which there may be hundreds.
+const rankOf = (member) => (member.state === "left" ? 3 : !isUnhealthy(member) ? 2 : member.state === "alive" ? 0 : 1);
 const NAMES = new Intl.Collator("en", { numeric: true });
 export const byName = (a, b) => NAMES.compare(a.name, b.name);
 export const inOrder = (members) => members.sort((a, b) => rankOf(a) - rankOf(b) || byName(a, b));
@@ -41,24 +41,24 @@ const diskOf = ({ meter }) => meter && <>{size(meter.storage_bytes)} used<span c
 const loadOf = (counts) =>
     counts && (["running", "frozen", "waiting"].filter((name) => counts[name]).map((name) => `${number(counts[name])} ${name}`).join(", ") || "idle");
 
-const MemberState = ({ member }) => <><State word={member.state} /> <span class={member.state === "alive" ? "state warn" : "quiet"}>{troubleOf(member)}</span></>;
+const MemberState = ({ member }) => <><State word={member.state} /> <span class={member.state === "alive" ? "state warn" : "quiet"}>{problemOf(member)}</span></>;
 
-// The members, each with its `meter` if it has answered; and how the asking went.
+// Returns all nodes, each with its metrics in `meter` if it replied, and the state of the two requests.
 function useMembers(on, more = "") {
     const fields = "node,answered,jobs_owned,running,waiting,storage,storage_bytes,disk_free_bytes";
-    const members = useAsk("/v1/members", { fields: `${LIST_FIELDS}${more}` }, { on: kinds("member"), everyMs: 5000 });
-    const meters = useAsk("/v1/metrics", { without_jobs: true, fields }, { on, everyMs: 5000 });
-    const meterOf = new Map(partsOf(meters.answer, "meter").filter(({ answered }) => answered).map((meter) => [meter.node, meter]));
-    const all = partsOf(members.answer, "member").map((member) => ({ ...member, meter: member.state === "left" ? undefined : meterOf.get(member.name) }));
+    const members = useQuery("/v1/members", { fields: `${LIST_FIELDS}${more}` }, { on: kinds("member"), everyMs: 5000 });
+    const meters = useQuery("/v1/metrics", { without_jobs: true, fields }, { on, everyMs: 5000 });
+    const meterOf = new Map(itemsOf(meters.answer, "meter").filter(({ answered }) => answered).map((meter) => [meter.node, meter]));
+    const all = itemsOf(members.answer, "member").map((member) => ({ ...member, meter: member.state === "left" ? undefined : meterOf.get(member.name) }));
     return { all: inOrder(all), members, meters };
 }
 
 const COLUMNS = [
-    ["Node", ({ name, self }) => <><NodeLink name={name} /> {self && <span class="quiet tight">this one</span>}</>, "name"],
+    ["Node", ({ name, self }) => <><NodeLink name={name} /> {self && <span class="quiet tight">this node</span>}</>, "name"],
     ["State", (member) => <MemberState member={member} />, "stacked"],
     ["Queue", ({ meter }) => loadOf(meter), "load"],
-    ["Owns", ({ name, meter }) => meter && <a href={linkTo("jobs", "", { node: name })}>{number(meter.jobs_owned)}</a>, "amount"],
-    ["Clock off by", clockOf, "amount wide"],
+    ["Jobs", ({ name, meter }) => meter && <a href={linkTo("jobs", "", { node: name })}>{number(meter.jobs_owned)}</a>, "amount"],
+    ["Clock offset", clockOf, "amount wide"],
     ["Disk", diskOf, "amount wide"],
     ["Version", ({ version }) => version, "tight wide apart"],
     ["Labels", labelsOf, "wide"],
@@ -75,52 +75,52 @@ function List({ search = "" }) {
             </div>
             <Table rows={shown} keyOf={({ id }) => id} columns={COLUMNS} />
             {all.length > 0 && !shown.length && <p class="quiet">None of {count(all.length, "node")} matches.</p>}
-            {all.length === 1 && <p class="quiet"><code>katydid invite | ssh root@other katydid join - --service</code> adds a machine.</p>}
-            <Caveat of={members.answer ? meters : members} />
+            {all.length === 1 && <p class="quiet"><code>katydid invite | ssh root@other katydid join - --service</code> adds a node.</p>}
+            <LoadState of={members.answer ? meters : members} />
         </>
     );
 }
 
-function fateOf({ owner, per_node }) {
-    if (per_node) return <span class="quiet">goes on elsewhere, not here</span>;
-    return owner ? <>goes to <NodeLink name={owner} /></> : <State word="stands still" tone="warn" />;
+function failoverOf({ owner, per_node }) {
+    if (per_node) return <span class="quiet">keeps running on its other nodes</span>;
+    return owner ? <>moves to <NodeLink name={owner} /></> : <State word="will not run" tone="warn" />;
 }
 
-// Those that would stand still come first.
-function IfItDies({ name }) {
-    const pace = { on: kinds("member", "job") };
-    const all = useAsk("/v1/owner", { names: name, limit: JOB_COUNT }, pace);
-    const orphans = useAsk("/v1/owner", { names: name, limit: JOB_COUNT, failed: true }, pace);
-    const [tally] = partsOf(all.answer, "tally");
-    const byJob = new Map([orphans, all].flatMap(({ answer }) => partsOf(answer, "owner")).map((heir) => [heir.job, heir]));
-    const heirs = [...byJob.values()].slice(0, JOB_COUNT);
+// Shows where the node's jobs would move if it failed. Jobs that no other node can run come first.
+function FailureImpact({ name }) {
+    const refresh = { on: kinds("member", "job") };
+    const all = useQuery("/v1/owner", { names: name, limit: JOB_COUNT }, refresh);
+    const orphans = useQuery("/v1/owner", { names: name, limit: JOB_COUNT, failed: true }, refresh);
+    const [tally] = itemsOf(all.answer, "tally");
+    const byJob = new Map([orphans, all].flatMap(({ answer }) => itemsOf(answer, "owner")).map((successor) => [successor.job, successor]));
+    const successors = [...byJob.values()].slice(0, JOB_COUNT);
     return (
-        <Section title="If it dies" aside={tally?.match_count > heirs.length && <a href={linkTo("jobs", "", { node: name })}>all its jobs</a>}>
+        <Section title="If this node fails" aside={tally?.match_count > successors.length && <a href={linkTo("jobs", "", { node: name })}>all its jobs</a>}>
             {tally && (
                 <p>
-                    {tally.match_count ? `It owns ${count(tally.match_count, "job")}; ` : "It owns no job."}
-                    {tally.match_count > 0 && (tally.orphan_count ? `${number(tally.orphan_count)} of them no other node may run.` : "none would stand still.")}
+                    {tally.match_count ? `It owns ${count(tally.match_count, "job")}; ` : "It owns no jobs."}
+                    {tally.match_count > 0 && (tally.orphan_count ? `${number(tally.orphan_count)} of them cannot run on any other node.` : "all of them would keep running.")}
                 </p>
             )}
-            <Table rows={heirs} keyOf={({ job }) => job} columns={[["Job", ({ job }) => <JobLink job={job} />], ["Then", fateOf]]} />
-            <Caveat of={all} />
+            <Table rows={successors} keyOf={({ job }) => job} columns={[["Job", ({ job }) => <JobLink job={job} />], ["Effect", failoverOf]]} />
+            <LoadState of={all} />
         </Section>
     );
 }
 
 const amountOf = (name, amount) => (name === "memory" ? size(amount) : number(amount));
 
-const roomOf = ({ capacity, used }) => Object.entries(capacity).map(([name, amount]) => (
-    <div>{name}: {amountOf(name, Object.hasOwn(used, name) ? used[name] : 0)} of {amountOf(name, amount)} taken</div>
+const capacityOf = ({ capacity, used }) => Object.entries(capacity).map(([name, amount]) => (
+    <div>{name}: {amountOf(name, Object.hasOwn(used, name) ? used[name] : 0)} of {amountOf(name, amount)} in use</div>
 ));
 
 function Node({ name, status }) {
     const { all, members } = useMembers(kinds("member"), ",address,confined");
     const member = all.find((one) => one.name === name), isAlive = member?.state === "alive";
-    const queues = useAsk(isAlive && "/v1/queue", { names: name, limit: TURN_COUNT }, { on: kinds("run"), everyMs: 3000 });
-    const [queue] = partsOf(queues.answer, "queue");
-    const findings = partsOf(status.answer, "status")[0]?.findings ?? [];
-    if (!member) return <><h1>{name}</h1>{members.answer ? <p>There is no node of that name.</p> : <Caveat of={members} />}</>;
+    const queues = useQuery(isAlive && "/v1/queue", { names: name, limit: QUEUE_LIMIT }, { on: kinds("run"), everyMs: 3000 });
+    const [queue] = itemsOf(queues.answer, "queue");
+    const findings = itemsOf(status.answer, "status")[0]?.findings ?? [];
+    if (!member) return <><h1>{name}</h1>{members.answer ? <p>There is no node of that name.</p> : <LoadState of={members} />}</>;
     return (
         <>
             <h1>{name} <small><MemberState member={member} /></small></h1>
@@ -131,23 +131,23 @@ function Node({ name, status }) {
                         <Facts facts={[
                             ["Address", member.address],
                             ["Labels", labelsOf(member)],
-                            ["Clock off by", clockOf(member)],
+                            ["Clock offset", clockOf(member)],
                             ["Disk", diskOf(member)],
                             ["Version", member.version],
-                            ["Confined", member.confined],
-                            ["Room", queue && roomOf(queue)],
-                            ["Id", <code title={member.id}>{member.id.slice(0, 8)}</code>],
+                            ["Sandbox", member.confined],
+                            ["Capacity", queue && capacityOf(queue)],
+                            ["ID", <code title={member.id}>{member.id.slice(0, 8)}</code>],
                         ]} />
                     </Section>
                     {isAlive && (
                         <Section title="Queue" aside={queue && `${loadOf(queue)}; order: ${queue.discipline}`}>
-                            <TurnTable turns={queue?.runs ?? []} />
-                            {queue && !queue.running && !queue.frozen && !queue.waiting && <p class="quiet">Nothing runs or waits.</p>}
-                            <Caveat of={queues} />
+                            <QueueTable turns={queue?.runs ?? []} />
+                            {queue && !queue.running && !queue.frozen && !queue.waiting && <p class="quiet">The queue is empty.</p>}
+                            <LoadState of={queues} />
                         </Section>
                     )}
                 </div>
-                {(isAlive || member.state === "suspect") && <IfItDies name={name} />}
+                {(isAlive || member.state === "suspect") && <FailureImpact name={name} />}
             </div>
         </>
     );

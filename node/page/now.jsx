@@ -1,32 +1,32 @@
-// now.jsx - the first view: what needs a person, then the nodes, what runs, what is next, what has ended.
+// now.jsx - the overview: problems that need attention, then nodes and running, upcoming and recent runs.
 import { useLayoutEffect, useState } from "preact/hooks";
-import { ask, partsOf, turnsOf } from "./api.js";
+import { ask, itemsOf, queueEntriesOf } from "./api.js";
 import { Findings, useFindings } from "./findings.jsx";
-import { kinds, listen, nowMs, useAsk, useLoad } from "./live.js";
-import { TROUBLE_FIELDS, byName, inOrder, isUnwell, troubleOf } from "./nodes.jsx";
-import { Caveat, JobLink, NodeLink, Relative, Section, State, Table } from "./parts.jsx";
+import { kinds, listen, nowMs, useQuery, useLoad } from "./live.js";
+import { HEALTH_FIELDS, byName, inOrder, isUnhealthy, problemOf } from "./nodes.jsx";
+import { LoadState, JobLink, NodeLink, Relative, Section, State, Table } from "./parts.jsx";
 import { linkTo } from "./route.js";
-import { RUN_FIELDS, RunTable, TurnTable, endMsOf, timeOf } from "./rows.jsx";
+import { RUN_FIELDS, RunTable, QueueTable, endMsOf, timeOf } from "./rows.jsx";
 import { SIGNS, clock, count, number, toneOf } from "./words.js";
 
 const ROW_COUNT = 8, NODE_COUNT = 24, HOUR_MS = 3600000;
 
-// They stop nothing, so the status has no word of them.
+// Shows a notice about conflicting job edits. /v1/status omits them, because they do not stop a job from running.
 function Conflicts() {
-    const { answer } = useAsk("/v1/jobs", { conflicts: true, local: true, limit: 1, fields: "match_count" }, { on: kinds("job"), everyMs: 60000 });
-    const total = partsOf(answer, "tally")[0]?.match_count;
-    return total > 0 && <p class="note warn"><a href={linkTo("settle")}>{count(total, "job was", "jobs were")} changed in two places</a> at once; one version runs</p>;
+    const { answer } = useQuery("/v1/jobs", { conflicts: true, local: true, limit: 1, fields: "match_count" }, { on: kinds("job"), everyMs: 60000 });
+    const total = itemsOf(answer, "tally")[0]?.match_count;
+    return total > 0 && <p class="note warn"><a href={linkTo("settle")}>{count(total, "job has", "jobs have")} conflicting edits</a>; only one version is in effect</p>;
 }
 
 function Head({ node, members }) {
-    const away = node.members.dead, unheard = members.filter(({ state }) => state === "unheard").length;
-    const all = node.members.alive + node.members.suspect + away + unheard;
+    const offline = node.members.dead, unheard = members.filter(({ state }) => state === "unheard").length;
+    const all = node.members.alive + node.members.suspect + offline + unheard;
     return (
         <>
             <h1>{node.findings.length ? <State word="Needs attention" tone="bad" /> : <State word="No problems" tone="good" />}</h1>
             <p class="quiet summary">
-                {count(all, "machine")}{away > 0 && `, ${number(away)} away`}{unheard > 0 && `, ${number(unheard)} never heard`}
-                {node.drained && ", this one drained"};{" "}
+                {count(all, "node")}{offline > 0 && `, ${number(offline)} offline`}{unheard > 0 && `, ${number(unheard)} never seen`}
+                {node.drained && ", this node drained"};{" "}
                 {count(node.jobs, "job")}{node.paused > 0 && `, ${number(node.paused)} paused`}
             </p>
             <Findings findings={useFindings(node.findings, members)} />
@@ -35,25 +35,25 @@ function Head({ node, members }) {
     );
 }
 
-const toneOfNode = (member) => (member.state === "alive" && isUnwell(member) ? "warn" : toneOf(member.state));
+const toneOfNode = (member) => (member.state === "alive" && isUnhealthy(member) ? "warn" : toneOf(member.state));
 
-// Of a large fleet each node is a cell, by name, and only those in trouble are named.
+// Lists the nodes. A large fleet is drawn as one cell per node, sorted by name, and only unhealthy nodes are named.
 function Nodes({ members, asked }) {
-    const isLarge = members.length > NODE_COUNT, named = isLarge ? members.filter(isUnwell).slice(0, ROW_COUNT) : members;
+    const isLarge = members.length > NODE_COUNT, named = isLarge ? members.filter(isUnhealthy).slice(0, ROW_COUNT) : members;
     const cell = (member) => (
-        <a key={member.id} class={toneOfNode(member)} href={linkTo("nodes", member.name)} title={`${member.name} ${troubleOf(member)}`} tabIndex={-1}>
+        <a key={member.id} class={toneOfNode(member)} href={linkTo("nodes", member.name)} title={`${member.name} ${problemOf(member)}`} tabIndex={-1}>
             {SIGNS[toneOfNode(member)]}
         </a>
     );
     return (
-        <Section title="Nodes" aside={isLarge && <>{number(members.filter((member) => !isUnwell(member)).length)} are well · <a href={linkTo("nodes")}>all {number(members.length)}</a></>}>
-            <Caveat of={asked} />
+        <Section title="Nodes" aside={isLarge && <>{number(members.filter((member) => !isUnhealthy(member)).length)} healthy · <a href={linkTo("nodes")}>all {number(members.length)}</a></>}>
+            <LoadState of={asked} />
             {isLarge && <div class="strip cells" aria-hidden="true">{[...members].sort(byName).map(cell)}</div>}
             <ul class="chips">
                 {named.map((member) => (
                     <li key={member.id}>
                         <span class={`state ${toneOfNode(member)}`}><i role="img" aria-label={member.state}>{SIGNS[toneOfNode(member)]}</i></span>
-                        <NodeLink name={member.name} /> <span class="quiet">{troubleOf(member)}</span>
+                        <NodeLink name={member.name} /> <span class="quiet">{problemOf(member)}</span>
                     </li>
                 ))}
             </ul>
@@ -62,15 +62,15 @@ function Nodes({ members, asked }) {
 }
 
 function Running() {
-    const asked = useAsk("/v1/queue", { limit: ROW_COUNT }, { on: kinds("run", "member"), everyMs: 5000 });
-    const turns = turnsOf(asked.answer).sort((a, b) => (b.state === "running") - (a.state === "running"));
-    const sum = (name) => partsOf(asked.answer, "queue").reduce((total, queue) => total + queue[name], 0);
+    const asked = useQuery("/v1/queue", { limit: ROW_COUNT }, { on: kinds("run", "member"), everyMs: 5000 });
+    const turns = queueEntriesOf(asked.answer).sort((a, b) => (b.state === "running") - (a.state === "running"));
+    const sum = (name) => itemsOf(asked.answer, "queue").reduce((total, queue) => total + queue[name], 0);
     const counts = ["running", "frozen", "waiting"].filter(sum).map((name) => `${number(sum(name))} ${name}`);
     return (
         <Section title="Running" aside={counts.join(", ")}>
-            <TurnTable turns={turns.slice(0, ROW_COUNT)} />
-            {asked.answer && !turns.length && <p class="quiet">Nothing runs.</p>}
-            <Caveat of={asked} />
+            <QueueTable turns={turns.slice(0, ROW_COUNT)} />
+            {asked.answer && !turns.length && <p class="quiet">Nothing is running.</p>}
+            <LoadState of={asked} />
         </Section>
     );
 }
@@ -79,9 +79,9 @@ function NextHour() {
     const fields = "name,when_text,owner,next,match_count";
     const load = (signal) => ask("/v1/jobs", { at_ms: nowMs() + HOUR_MS, limit: ROW_COUNT, local: true, fields }, { signal });
     const asked = useLoad("next", load, { on: kinds("run", "job", "member"), everyMs: 5000 });
-    const jobs = partsOf(asked.answer, "job"), [tally] = partsOf(asked.answer, "tally");
+    const jobs = itemsOf(asked.answer, "job"), [tally] = itemsOf(asked.answer, "tally");
     return (
-        <Section title="The next hour" aside={jobs.length > 0 && count(tally.match_count, "job")}>
+        <Section title="Next hour" aside={jobs.length > 0 && count(tally.match_count, "job")}>
             <Table rows={jobs} keyOf={({ name }) => name} columns={[
                 ["Due", (job) => <>{clock(job.next_ms)} <span class="quiet"><Relative atMs={job.next_ms} isAhead /></span></>, "tight due"],
                 ["Job", ({ name }) => <JobLink job={name} />],
@@ -89,7 +89,7 @@ function NextHour() {
                 ["Owner", ({ owner }) => <NodeLink name={owner} />],
             ]} />
             {asked.answer && !jobs.length && <p class="quiet">Nothing is due.</p>}
-            <Caveat of={asked} />
+            <LoadState of={asked} />
         </Section>
     );
 }
@@ -100,36 +100,37 @@ function lastEnded(runs) {
     return once.sort((a, b) => endMsOf(b) - endMsOf(a)).slice(0, ROW_COUNT);
 }
 
-// An end is shown as it is told: to ask all nodes takes time, and their answer lacks a long run that was due long ago.
-function Lately() {
-    const [heard, setHeard] = useState([]), hasEnded = (run) => run.outcome && !run.is_part;
-    useLayoutEffect(() => listen((name, run) => name === "run" && hasEnded(run) && setHeard((old) => lastEnded([run, ...old]))), []);
-    const asked = useAsk("/v1/runs", { limit: 5 * ROW_COUNT, fields: RUN_FIELDS }, { on: kinds("member") });
-    const runs = lastEnded([...heard, ...partsOf(asked.answer, "run").filter(hasEnded)]);
+// Lists recently finished runs. Results from the event stream are shown immediately, because querying all nodes is slow
+// and misses long runs whose due time is old.
+function RecentRuns() {
+    const [streamed, setStreamed] = useState([]), hasEnded = (run) => run.outcome && !run.is_part;
+    useLayoutEffect(() => listen((name, run) => name === "run" && hasEnded(run) && setStreamed((old) => lastEnded([run, ...old]))), []);
+    const asked = useQuery("/v1/runs", { limit: 5 * ROW_COUNT, fields: RUN_FIELDS }, { on: kinds("member") });
+    const runs = lastEnded([...streamed, ...itemsOf(asked.answer, "run").filter(hasEnded)]);
     return (
-        <Section title="Lately" aside={<a href={linkTo("timeline")}>timeline</a>}>
+        <Section title="Recent runs" aside={<a href={linkTo("timeline")}>timeline</a>}>
             <RunTable runs={runs} hasJob />
-            {asked.answer && !runs.length && <p class="quiet">Nothing has ended lately.</p>}
-            <Caveat of={asked} />
+            {asked.answer && !runs.length && <p class="quiet">No recent runs.</p>}
+            <LoadState of={asked} />
         </Section>
     );
 }
 
 export const NoJobs = () => (
-    <p>There are no jobs yet. <code>katydid add hello --every 1m -- date</code> makes one,
-        and <code>katydid import crontab</code> carries over those you have.</p>
+    <p>There are no jobs yet. <code>katydid add hello --every 1m -- date</code> creates one,
+        and <code>katydid import crontab</code> imports your existing cron jobs.</p>
 );
 
 export function Now({ status }) {
-    const [node] = partsOf(status.answer, "status");
-    const asked = useAsk("/v1/members", { fields: TROUBLE_FIELDS }, { on: kinds("member"), everyMs: 5000 });
-    const members = inOrder(partsOf(asked.answer, "member")).filter(({ state }) => state !== "left");
+    const [node] = itemsOf(status.answer, "status");
+    const asked = useQuery("/v1/members", { fields: HEALTH_FIELDS }, { on: kinds("member"), everyMs: 5000 });
+    const members = inOrder(itemsOf(asked.answer, "member")).filter(({ state }) => state !== "left");
     return (
         <>
-            {node ? <Head node={node} members={members} /> : <Caveat of={status} />}
+            {node ? <Head node={node} members={members} /> : <LoadState of={status} />}
             <Nodes members={members} asked={asked} />
             {node?.jobs === 0 ? <Section title="Jobs"><NoJobs /></Section> : (
-                <div class="columns"><div><Running /><NextHour /></div><Lately /></div>
+                <div class="columns"><div><Running /><NextHour /></div><RecentRuns /></div>
             )}
         </>
     );

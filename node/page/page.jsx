@@ -1,16 +1,16 @@
-// page.jsx - the shell: the token, the bar at the top, and which view is shown.
+// page.jsx - entry point: the token form, the navigation bar and the choice of view.
 //
-//   api.js < route.js, live.js, words.js < parts.jsx < a file for each view < page.jsx
+//   Import order: api.js < route.js, live.js, words.js < parts.jsx < one file per view < page.jsx
 //
-// A view is a component that gets { route, status }; status is what useAsk gives for /v1/status.
+// A view is a component with the props { route, status }, where status is the useQuery result for /v1/status.
 import "./page.css";
 import "./views.css";
 import { render } from "preact";
 import { useEffect, useErrorBoundary, useLayoutEffect, useRef, useState } from "preact/hooks";
-import { getToken, partsOf, setToken, watchToken } from "./api.js";
+import { getToken, itemsOf, setToken, watchToken } from "./api.js";
 import { Edit } from "./edit.jsx";
 import { Jobs } from "./jobs.jsx";
-import { connect, nowMs, setNode, useAsk, useLostMs } from "./live.js";
+import { connect, nowMs, setNode, useQuery, useLostMs } from "./live.js";
 import { Nodes } from "./nodes.jsx";
 import { Now } from "./now.jsx";
 import { State } from "./parts.jsx";
@@ -20,18 +20,18 @@ import { Settle } from "./settle.jsx";
 import { Timeline } from "./timeline.jsx";
 import { shortJob, time } from "./words.js";
 
-// Those with a title are in the bar, in this order; the others are `below` one of them.
+// Views with a title appear in the navigation bar, in this order. The others highlight the entry named by `below`.
 const VIEWS = {
-    now: { title: "Now", View: Now },
+    now: { title: "Overview", View: Now },
     timeline: { title: "Timeline", View: Timeline },
     jobs: { title: "Jobs", View: Jobs },
     nodes: { title: "Nodes", View: Nodes },
-    settle: { title: "To settle", View: Settle },
+    settle: { title: "Conflicts", View: Settle },
     run: { below: "timeline", View: Run },
     edit: { below: "jobs", View: Edit },
 };
 
-const Nowhere = () => <><h1>There is no such page</h1><p><a href="#/">See what is going on now</a></p></>;
+const NotFound = () => <><h1>Page not found</h1><p><a href="#/">Go to the overview</a></p></>;
 
 function TokenForm({ wasRefused }) {
     const submit = (event) => {
@@ -41,9 +41,9 @@ function TokenForm({ wasRefused }) {
     return (
         <main class="gate">
             <h1>katydid</h1>
-            {wasRefused && <p class="note bad" role="alert">The node does not take that token.</p>}
-            <p>Type <code>katydid web --token</code> on this node for the token of its agent, or open the link
-                that <code>katydid web</code> has printed.</p>
+            {wasRefused && <p class="note bad" role="alert">The node rejected that token.</p>}
+            <p>Run <code>katydid web --token</code> on this node to get its API token, or open the link
+                that <code>katydid web</code> printed.</p>
             <form class="tools" onSubmit={submit}>
                 <input name="token" type="password" aria-label="Token" placeholder="Token" pattern="[ -~]+" required autofocus />
                 <button class="primary">Open</button>
@@ -62,15 +62,15 @@ function Bar({ view, node, lostMs }) {
                 ))}
             </nav>
             <span class="quiet seen">
-                {node && <span>as {node.node} sees it </span>}
+                {node && <span>as seen by {node.node} </span>}
                 {lostMs ? <State word="not connected" tone="bad" /> : node && <State word="live" tone="good" />}
             </span>
         </header>
     );
 }
 
-// A view that breaks leaves the others to be used.
-function Guarded({ children }) {
+// Error boundary: an exception in one view leaves the other views usable.
+function ErrorBoundary({ children }) {
     const [error] = useErrorBoundary((caught) => console.error(caught));
     return error ? <p class="note bad" role="alert">This view cannot be shown: {error.message}</p> : children;
 }
@@ -78,9 +78,9 @@ function Guarded({ children }) {
 const changesStatus = (name, data) => (name === "run" ? data.outcome : name === "member" || name === "job");
 
 function Shell({ route }) {
-    const status = useAsk("/v1/status", {}, { on: changesStatus, everyMs: 5000 });
-    const [node] = partsOf(status.answer, "status");
-    const { title = route.view, below = route.view, View = Nowhere } = Object.hasOwn(VIEWS, route.view) ? VIEWS[route.view] : {};
+    const status = useQuery("/v1/status", {}, { on: changesStatus, everyMs: 5000 });
+    const [node] = itemsOf(status.answer, "status");
+    const { title = route.view, below = route.view, View = NotFound } = Object.hasOwn(VIEWS, route.view) ? VIEWS[route.view] : {};
     const lostMs = useLostMs(), main = useRef(), place = `${route.view}/${route.subject}`;
     useLayoutEffect(connect, []);
     useLayoutEffect(() => node && setNode(node), [node]);
@@ -88,7 +88,8 @@ function Shell({ route }) {
         const needs = node?.problems.length ? `(${node.problems.length}) ` : "";
         document.title = `${needs}${shortJob(route.subject) || title} · ${node?.fleet_name ?? "katydid"}`;
     });
-    useLayoutEffect(() => { // as after a link to another page; but who is in the bar stays there
+    // On navigation, scroll to the top and focus the content, unless the navigation bar has the focus.
+    useLayoutEffect(() => {
         scrollTo(0, 0);
         if (document.activeElement === document.body && node) main.current.focus({ preventScroll: true });
     }, [place]);
@@ -98,10 +99,10 @@ function Shell({ route }) {
             <main ref={main} tabIndex={-1}>
                 {lostMs > 0 && (
                     <p class="note bad" role="alert">
-                        Not connected since {time(lostMs, nowMs())}; this is how it was then. Trying again.
+                        Not connected since {time(lostMs, nowMs())}; the data below may be out of date. Reconnecting.
                     </p>
                 )}
-                <Guarded key={place}><View route={route} status={status} /></Guarded>
+                <ErrorBoundary key={place}><View route={route} status={status} /></ErrorBoundary>
             </main>
         </>
     );

@@ -1,35 +1,35 @@
-// parts.jsx - the small things that all views are made of. Text from the fleet is only ever text, never markup.
+// parts.jsx - small components shared by all views. Text from the fleet is always rendered as text, never as markup.
 import { useNow } from "./live.js";
 import { linkTo } from "./route.js";
 import { SIGNS, relative, time, toneOf } from "./words.js";
 
-// An outcome or a state: sign, word and colour.
+// Shows an outcome or state as a coloured symbol and word.
 export const State = ({ word, tone = toneOf(word) }) => (
     <span class={`state ${tone}`}><i aria-hidden="true">{SIGNS[tone]}</i>{word}</span>
 );
 
-// A table squeezes whatever may be broken, so only long names may.
+// Links to a job or node. Only long names may wrap, because tables squeeze any column that can wrap.
 const Name = ({ view, name }) => <a class={name.length <= 14 ? "tight" : undefined} href={linkTo(view, name)}>{name}</a>;
 export const JobLink = ({ job }) => <Name view="jobs" name={job} />;
 export const NodeLink = ({ name }) => (name ? <Name view="nodes" name={name} /> : null);
 
-// What `isAhead` is "now" for the moments until the next answer comes; after that it is overdue.
+// Shows a relative time. With `isAhead`, a time up to 10 s in the past reads "now" while fresh data is on its way.
 export function Relative({ atMs, isAhead }) {
     const now = useNow(), isNow = isAhead && atMs < now && atMs > now - 10000;
     return atMs ? <time title={time(atMs, now)}>{relative(isNow ? now : atMs, now)}</time> : null;
 }
 
-// A sentence of the node, which has commands in `backticks`.
+// Renders a message from the node, showing text in `backticks` as code.
 export const Sentence = ({ text }) => text.split("`").map((piece, i) => (i % 2 ? <code>{piece}</code> : piece));
 
-// A sentence in which the first occurrence of `word`, if it has one, is a link.
+// Renders a message in which the first occurrence of `word`, if any, is a link.
 export function Linked({ text, word, link }) {
     const pieces = text.split(/([ :;,`])/), at = word && link ? pieces.indexOf(word) : -1;
     if (at < 0) return <Sentence text={text} />;
     return <><Sentence text={pieces.slice(0, at).join("")} /><a href={link}>{word}</a><Sentence text={pieces.slice(at + 1).join("")} /></>;
 }
 
-// Text whose indentation means something: a line that is too long goes on below its own beginning.
+// Renders preformatted text. Long lines wrap with a hanging indent, so that the indentation stays readable.
 export const Lines = ({ text, toneOf: toneOfLine, ...rest }) => (
     <pre {...rest}>
         {text.trimEnd().split("\n").map((line) => (
@@ -38,16 +38,16 @@ export const Lines = ({ text, toneOf: toneOfLine, ...rest }) => (
     </pre>
 );
 
-// A node names only so many, so they are not counted.
-export const Silent = ({ names }) => names.length > 0 && (
-    <p class="quiet"><State word="In part:" tone="warn" /> no answer from {names.slice(0, 3).join(", ")}{names.length > 3 && " and more"}.</p>
+// Warns that some nodes did not reply. No total is shown, because the API truncates the list of names.
+export const Unreachable = ({ names }) => names.length > 0 && (
+    <p class="quiet"><State word="Incomplete:" tone="warn" /> no answer from {names.slice(0, 3).join(", ")}{names.length > 3 && " and more"}.</p>
 );
 
-// What there is to say about how a question went (useAsk): not yet, not at all, or in part.
-export function Caveat({ of: { answer, error } }) {
+// Shows the state of a useQuery request if it is still loading, has failed or returned a partial result.
+export function LoadState({ of: { answer, error } }) {
     if (error && (error.status || !answer)) return <p class="note bad" role="alert"><Sentence text={error.message} /></p>;
-    if (!answer) return <p class="quiet waiting">asking…</p>;
-    return <Silent names={answer.end?.unreachable ?? []} />;
+    if (!answer) return <p class="quiet waiting">loading…</p>;
+    return <Unreachable names={answer.end?.unreachable ?? []} />;
 }
 
 export const Section = ({ title, aside, children, ...rest }) => (
@@ -57,7 +57,7 @@ export const Section = ({ title, aside, children, ...rest }) => (
     </section>
 );
 
-// columns: [title, cell(row), classes]. "wide" columns are left out on a phone; see page.css for the others.
+// Renders a table. Each column is [title, cell(row), CSS classes]; the class "wide" hides it on phones (see page.css).
 export const Table = ({ columns, rows, keyOf }) => rows.length > 0 && (
     <table>
         <thead><tr>{columns.map(([title, , classes]) => <th scope="col" class={classes}>{title}</th>)}</tr></thead>
@@ -69,14 +69,14 @@ export const Table = ({ columns, rows, keyOf }) => rows.length > 0 && (
     </table>
 );
 
-// facts: [name, value]; those without a value are left out.
+// Renders [name, value] pairs as a definition list, omitting pairs without a value.
 export const Facts = ({ facts }) => (
     <dl>{facts.filter(([, value]) => value).map(([name, value]) => <><dt>{name}</dt><dd>{value}</dd></>)}</dl>
 );
 
 const KEY_HINT = matchMedia("(pointer: coarse)").matches ? "" : "  /";
 
-// The key / leads to it.
+// Renders a search box, which the / key focuses.
 export const Search = ({ label, value, onChange }) => (
     <input type="search" aria-label={label} placeholder={`${label}${KEY_HINT}`} aria-keyshortcuts="/" maxLength={100} spellcheck={false}
         autocapitalize="off" value={value} onInput={({ target }) => onChange(target.value)} />

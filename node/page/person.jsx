@@ -1,20 +1,21 @@
-// person.jsx - what needs the key of a person, which only `katydid web` has (node/cli/commands/web_person.h).
+// person.jsx - actions that need an operator's key, which only `katydid web` holds (node/cli/commands/web_person.h).
 import { useState } from "preact/hooks";
 import { ask } from "./api.js";
-import { useAsk } from "./live.js";
+import { useQuery } from "./live.js";
 import { Sentence } from "./parts.jsx";
 
-// { isServed, canSign, operator, is_sealed, problem }; undefined until that is known.
-export function usePerson() {
-    const { answer } = useAsk("/person/me", {}, { everyMs: 600000 });
+// Returns the operator's status, { isServed, canSign, operator, is_sealed, problem }, or undefined while it is loading.
+export function useOperator() {
+    const { answer } = useQuery("/person/me", {}, { everyMs: 600000 });
     return answer && { ...answer, isServed: !answer.is_agent, canSign: !answer.problem };
 }
 
 export const ReadOnly = ({ person, command }) => person && (
-    <p class="quiet read-only"><Sentence text={`Read-only: ${person.problem}. Or type \`${command}\`.`} /></p>
+    <p class="quiet read-only"><Sentence text={`Read-only: ${person.problem}. Or run \`${command}\`.`} /></p>
 );
 
-// sign(action, body, what to say when it is done) gives whether it was; one at a time.
+// Returns the signing state and sign(action, body, successMessage), which resolves to true on success. Only one request
+// runs at a time.
 export function useSigning() {
     const [state, setState] = useState({});
     async function sign(action, body, done) {
@@ -34,8 +35,8 @@ export function useSigning() {
 
 export const Outcome = ({ of: { isBusy, done, error } }) => (
     <div role="status">
-        {isBusy && <p class="note waiting">Signing. If your key is sealed, its passphrase is asked for where <code>katydid web</code> runs.</p>}
+        {isBusy && <p class="note waiting">Signing. If your key has a passphrase, enter it in the terminal that runs <code>katydid web</code>.</p>}
         {done && <p class="note good"><Sentence text={done} /></p>}
-        {error && <p class="note bad lines"><Sentence text={error.status ? error.message : "The node does not answer: it may have been signed, or not."} /></p>}
+        {error && <p class="note bad lines"><Sentence text={error.status ? error.message : "The node is not responding; the change may or may not have been applied."} /></p>}
     </div>
 );

@@ -1,22 +1,23 @@
-// plot.js - draws the timeline: nodes from top to bottom, time from left to right.
+// plot.js - draws the timeline on a canvas: nodes from top to bottom, time from left to right.
 //
-// Runs are first sorted into cells of one pixel, which keep a bit for all that met there, and then the cells are
-// drawn. So a frame costs little more for 100,000 runs than for ten, and one failure outweighs any number of successes.
-// Each mark has a shape of its own, beside its colour. Lengths are in pixels of CSS.
-import { BAD, BUSY, DOUBLE, GOOD, LATE, QUIET, TONE_BITS, WARN } from "./history.js";
+// Runs are first binned into one-pixel cells, each a bit mask of the outcomes in it, and then the cells are drawn. A
+// frame therefore costs little more for 100,000 runs than for ten, and one failure stays visible among any number of
+// successes. Marks differ in shape as well as in colour. Lengths are in CSS pixels.
+import { BAD, BUSY, DUPLICATE, GOOD, LATE, QUIET, TONE_BITS, WARN } from "./history.js";
 import { clock, count, shortJob } from "./words.js";
 
 export const AXIS_HEIGHT = 26;
-const JOB_LANE_COUNT_MAX = 40; // with more, all jobs of a node share a lane
+const JOB_LANE_COUNT_MAX = 40; // above this number, all jobs of a node share one lane
 const BAR_WIDTH_MIN = 3, SIGN_SIZE = 18, TICK_GAP_MIN = 84;
-const SEAM = 128; // in a cell: a wide bar begins here
+const SEAM = 128; // cell flag: a wide bar starts in this cell
 const SECOND = 1000, MINUTE = 60 * SECOND, HOUR = 60 * MINUTE, DAY = 24 * HOUR;
 const TICKS_MS = [[SECOND, 1, 2, 5, 10, 15, 30], [MINUTE, 1, 2, 5, 10, 15, 30], [HOUR, 1, 2, 3, 6, 12], [DAY, 1, 2, 7, 14]]
     .flatMap(([unitMs, ...amounts]) => amounts.map((amount) => amount * unitMs));
 const DATE = new Intl.DateTimeFormat("en-GB", { weekday: "short", day: "numeric", month: "short" });
 const BARS = { [QUIET]: ["quiet", 4], [GOOD]: ["good", 8], [BUSY]: ["busy", 8], [WARN]: ["warn", 4], [BAD]: ["bad", 14] };
 
-// { lanes: [{ node, job, isHead }], ofPlace: a lane for each of history.places or -1, groups: node -> [first, count] }
+// Assigns lanes to nodes and jobs. Returns lanes: [{ node, job, isHead }]; ofPlace: the lane of each entry of
+// history.places, or -1; and groups: a map from node to [first lane, lane count].
 export function layOut(places, nodes, only) {
     const jobs = new Map([...(only ? [only] : nodes)].map((node) => [node, []]));
     const shown = places.filter(({ node }) => !only || node === only);
@@ -32,7 +33,7 @@ export function layOut(places, nodes, only) {
     return { lanes, groups, byJob, ofPlace: Int32Array.from(places, laneOf) };
 }
 
-// --- signs ---
+// --- symbols ---
 
 function line(pen, colour, width, ...points) {
     pen.beginPath();
@@ -52,25 +53,25 @@ function box(pen, colour, ...place) {
     pen.fillRect(...place);
 }
 
-// Each around (0, 0).
+// Drawing functions for the symbols, each centred on (0, 0).
 const SIGNS = {
-    bad(pen, look) {
-        box(pen, look.bad, -7, -7, 14, 14);
-        line(pen, look.paper, 1.8, -3.5, -3.5, 3.5, 3.5);
-        line(pen, look.paper, 1.8, -3.5, 3.5, 3.5, -3.5);
+    bad(pen, theme) {
+        box(pen, theme.bad, -7, -7, 14, 14);
+        line(pen, theme.paper, 1.8, -3.5, -3.5, 3.5, 3.5);
+        line(pen, theme.paper, 1.8, -3.5, 3.5, 3.5, -3.5);
     },
-    warn(pen, look) {
-        shape(pen, look.warn, 0, -7, 7.5, 6.5, -7.5, 6.5);
-        box(pen, look.paper, -1, -2, 2, 4);
-        box(pen, look.paper, -1, 3, 2, 2);
+    warn(pen, theme) {
+        shape(pen, theme.warn, 0, -7, 7.5, 6.5, -7.5, 6.5);
+        box(pen, theme.paper, -1, -2, 2, 4);
+        box(pen, theme.paper, -1, 3, 2, 2);
     },
-    busy: (pen, look) => shape(pen, look.busy, -2, -6.5, 6, 0, -2, 6.5),
-    double(pen, look) {
+    busy: (pen, theme) => shape(pen, theme.busy, -2, -6.5, 6, 0, -2, 6.5),
+    double(pen, theme) {
         pen.beginPath();
         pen.arc(0, 0, 7.5, 0, 2 * Math.PI);
-        Object.assign(pen, { strokeStyle: look.ink, lineWidth: 1.4 }).stroke();
+        Object.assign(pen, { strokeStyle: theme.ink, lineWidth: 1.4 }).stroke();
     },
-    takeover: (pen, look) => shape(pen, look.link, 0, -6, 5, 0, 0, 6, -5, 0),
+    takeover: (pen, theme) => shape(pen, theme.link, 0, -6, 5, 0, 0, 6, -5, 0),
 };
 
 function sheet(size, ratio, draw) {
@@ -81,28 +82,28 @@ function sheet(size, ratio, draw) {
     return canvas;
 }
 
-// Colours and type as the style sheet has them now, and what is drawn ahead with them. A large screen has larger type,
-// and all is drawn larger with it: by `zoom`.
-export function lookOf(element) {
+// Returns the theme: colours and font from the style sheet, and pre-rendered symbols. Large screens use a larger font,
+// and `zoom` scales the whole drawing to match.
+export function themeOf(element) {
     const style = getComputedStyle(element), zoom = parseFloat(style.fontSize) / 14;
-    const look = { zoom, ratio: devicePixelRatio * zoom, family: style.fontFamily };
-    for (const name of ["paper", "panel", "line", "ink", "quiet", "link", "good", "bad", "warn", "busy"]) look[name] = style.getPropertyValue(`--${name}`);
-    look.signs = Object.fromEntries(Object.entries(SIGNS).map(([name, draw]) => [name, sheet(SIGN_SIZE, look.ratio, (pen) => {
+    const theme = { zoom, ratio: devicePixelRatio * zoom, family: style.fontFamily };
+    for (const name of ["paper", "panel", "line", "ink", "quiet", "link", "good", "bad", "warn", "busy"]) theme[name] = style.getPropertyValue(`--${name}`);
+    theme.signs = Object.fromEntries(Object.entries(SIGNS).map(([name, draw]) => [name, sheet(SIGN_SIZE, theme.ratio, (pen) => {
         pen.translate(SIGN_SIZE / 2, SIGN_SIZE / 2);
-        draw(pen, look);
+        draw(pen, theme);
     })]));
-    look.hatch = sheet(8, look.ratio, (pen) => [-8, 0, 8].forEach((x) => line(pen, look.line, 1, x - 1, 9, x + 9, -1)));
-    return look;
+    theme.hatch = sheet(8, theme.ratio, (pen) => [-8, 0, 8].forEach((x) => line(pen, theme.line, 1, x - 1, 9, x + 9, -1)));
+    return theme;
 }
 
-// Draws on whole pixels of the screen, however many of them a pixel of CSS has.
+// A canvas wrapper that snaps all drawing to device pixels, whatever the device pixel ratio.
 class Pen {
-    constructor(canvas, look, width, height) {
-        const [wide, high] = [width, height].map((length) => Math.round(length * look.ratio));
+    constructor(canvas, theme, width, height) {
+        const [wide, high] = [width, height].map((length) => Math.round(length * theme.ratio));
         if (canvas.width !== wide || canvas.height !== high) Object.assign(canvas, { width: wide, height: high });
-        Object.assign(this, { look, ratio: look.ratio, context: canvas.getContext("2d", { alpha: false }) });
+        Object.assign(this, { theme, ratio: theme.ratio, context: canvas.getContext("2d", { alpha: false }) });
         this.context.textBaseline = "middle";
-        this.box(look.paper, 0, 0, width + 1, height + 1);
+        this.box(theme.paper, 0, 0, width + 1, height + 1);
     }
 
     box(colour, x, y, width, height) {
@@ -112,17 +113,18 @@ class Pen {
     }
 
     sign(name, x, y) {
-        this.context.drawImage(this.look.signs[name], Math.round((x - SIGN_SIZE / 2) * this.ratio), Math.round((y - SIGN_SIZE / 2) * this.ratio));
+        this.context.drawImage(this.theme.signs[name], Math.round((x - SIGN_SIZE / 2) * this.ratio), Math.round((y - SIGN_SIZE / 2) * this.ratio));
     }
 
-    // Shortened where it has no room, or with `isWhole` left out. Returns its width.
-    text(words, x, y, { colour = this.look.quiet, room = Infinity, weight = 400, isWhole = false } = {}) {
-        const { ratio, context } = this, font = `${weight} ${12 * ratio}px ${this.look.family}`;
+    // Draws text and returns its width. Text wider than `maxWidth` is elided in the middle, or omitted if `isWhole` is
+    // set.
+    text(words, x, y, { colour = this.theme.quiet, maxWidth = Infinity, weight = 400, isWhole = false } = {}) {
+        const { ratio, context } = this, font = `${weight} ${12 * ratio}px ${this.theme.family}`;
         if (font !== this.font) context.font = this.font = font;
         const widthOf = (text) => context.measureText(text).width / ratio;
         let shown = words, width = widthOf(words);
-        if (isWhole && width > room) return 0;
-        for (let kept = Math.floor(words.length * room / width); width > room && kept > 1; kept--)
+        if (isWhole && width > maxWidth) return 0;
+        for (let kept = Math.floor(words.length * maxWidth / width); width > maxWidth && kept > 1; kept--)
             width = widthOf((shown = `${words.slice(0, kept >> 1)}…${words.slice(words.length - ((kept - 1) >> 1))}`));
         context.fillStyle = this.colour = colour;
         context.fillText(shown, Math.round(x * ratio), Math.round(y * ratio));
@@ -131,46 +133,46 @@ class Pen {
 
     bar(tone, x, y, width) {
         const [colour, height] = BARS[tone];
-        this.box(this.look[colour], x, y - height / 2, width, height);
+        this.box(this.theme[colour], x, y - height / 2, width, height);
     }
 
     late(x, y, width) {
-        this.box(this.look.warn, x, y - 0.5, width, 1);
-        this.box(this.look.warn, x, y - 3, 1, 6);
+        this.box(this.theme.warn, x, y - 0.5, width, 1);
+        this.box(this.theme.warn, x, y - 3, 1, 6);
     }
 
     band(kind, x, y, width, height) {
         this.context.globalAlpha = kind === "cut" ? 0.14 : 0.16;
-        this.box(kind === "cut" ? this.look.warn : this.look.quiet, x, y, width, height);
+        this.box(kind === "cut" ? this.theme.warn : this.theme.quiet, x, y, width, height);
         this.context.globalAlpha = 1;
         for (let top = y; kind === "cut" && top < y + height; top += 7)
-            for (const edge of [x, x + width - 2]) this.box(this.look.warn, edge, top, 2, Math.min(4, y + height - top));
+            for (const edge of [x, x + width - 2]) this.box(this.theme.warn, edge, top, 2, Math.min(4, y + height - top));
     }
 
     hatch(...place) {
-        this.box(this.context.createPattern(this.look.hatch, "repeat"), ...place);
+        this.box(this.context.createPattern(this.theme.hatch, "repeat"), ...place);
     }
 }
 
 export const LEGEND = {
     ok: (pen) => pen.bar(GOOD, 3, 10, 18),
-    "still runs": (pen) => [pen.bar(BUSY, 3, 10, 13), pen.sign("busy", 16, 10)],
-    "ended badly": (pen) => pen.sign("bad", 12, 10),
+    running: (pen) => [pen.bar(BUSY, 3, 10, 13), pen.sign("busy", 16, 10)],
+    failed: (pen) => pen.sign("bad", 12, 10),
     "missed or blocked": (pen) => pen.sign("warn", 12, 10),
     "skipped or cancelled": (pen) => pen.bar(QUIET, 3, 10, 18),
-    "late: from due to start": (pen) => [pen.late(2, 10, 16), pen.bar(GOOD, 18, 10, 4)],
-    "ran twice": (pen) => [pen.bar(GOOD, 10.5, 10, 3), pen.sign("double", 12, 10)],
-    "took over": (pen) => pen.sign("takeover", 12, 10),
-    away: (pen) => pen.band("away", 2, 1, 20, 18),
-    "cut off": (pen) => pen.band("cut", 2, 1, 20, 18),
+    "start delay": (pen) => [pen.late(2, 10, 16), pen.bar(GOOD, 18, 10, 4)],
+    "duplicate run": (pen) => [pen.bar(GOOD, 10.5, 10, 3), pen.sign("double", 12, 10)],
+    takeover: (pen) => pen.sign("takeover", 12, 10),
+    offline: (pen) => pen.band("away", 2, 1, 20, 18),
+    partitioned: (pen) => pen.band("cut", 2, 1, 20, 18),
     "not loaded": (pen) => pen.hatch(2, 1, 20, 18),
 };
 
-export const drawLegend = (canvas, look, name) => LEGEND[name](new Pen(canvas, look, 24, 20));
+export const drawLegend = (canvas, theme, name) => LEGEND[name](new Pen(canvas, theme, 24, 20));
 
-// --- a frame ---
+// --- drawing a frame ---
 
-// Where things are. scene: { width, height, scrollTop, fromMs, toMs, now, layout }
+// Adds coordinate conversions to a scene, which is { width, height, scrollTop, fromMs, toMs, now, layout }.
 export function measure(scene) {
     const { width, fromMs, toMs, scrollTop, layout } = scene;
     const left = width < 600 ? 88 : 150, laneHeight = layout.byJob || layout.lanes.length > 12 ? 22 : 34;
@@ -184,7 +186,7 @@ export function measure(scene) {
     };
 }
 
-// By the reader's clock, in which a day may have 23 hours.
+// Yields [time, label] for each axis tick. Ticks are aligned to local time, where a day may have 23 or 25 hours.
 function* ticksOf({ fromMs, toMs, scale }) {
     const stepMs = TICKS_MS.find((ms) => ms * scale >= TICK_GAP_MIN) ?? TICKS_MS.at(-1);
     const offsetOf = (ms) => new Date(ms).getTimezoneOffset() * MINUTE, MONDAY = 4 * DAY;
@@ -212,7 +214,7 @@ function fillCells(frame, firstLane, laneCount, width) {
             const endX = ((end[i] === Infinity ? now : end[i]) - fromMs) * scale, first = Math.max(0, startX) | 0;
             const stop = Math.min(last, Math.max(first + BAR_WIDTH_MIN - 1, endX)), tone = mark[i] & TONE_BITS;
             for (let x = first; x <= stop; x++) all[at + x] |= tone;
-            all[at + first] |= (mark[i] & DOUBLE) | (stop - first > 8 && startX >= 0 ? SEAM : 0);
+            all[at + first] |= (mark[i] & DUPLICATE) | (stop - first > 8 && startX >= 0 ? SEAM : 0);
         }
     }
 }
@@ -227,7 +229,7 @@ function drawCells(pen, row, left, y) {
         else if (top) pen.bar(top, left + from, y, x + 1 - from - (isSeam && topOf(row[x + 1]) === top ? 1 : 0));
         from = x + 1;
     }
-    for (const [bit, name, side] of [[BUSY, "busy", 1], [WARN, "warn", -1], [BAD, "bad", -1], [DOUBLE, "double", -1]])
+    for (const [bit, name, side] of [[BUSY, "busy", 1], [WARN, "warn", -1], [BAD, "bad", -1], [DUPLICATE, "double", -1]])
         for (let x = 0; x < row.length; x++)
             if (row[x] & bit && !(row[x + side] & bit) && x + side < row.length) {
                 pen.sign(name, left + Math.max(x + 1.5, 8), y);
@@ -242,9 +244,9 @@ function drawRuns(pen, frame, firstLane, laneCount) {
         drawCells(pen, cells.subarray(lane * width, (lane + 1) * width), frame.left, frame.yOf(firstLane + lane + 0.5));
 }
 
-export const bandWords = ({ kind }, self) => (kind === "cut" ? `cut off from ${self}` : kind);
+export const bandLabel = ({ kind }, self) => (kind === "cut" ? `partitioned from ${self}` : kind === "away" ? "offline" : kind);
 
-// The part of the canvas that a node has between two times; null: none.
+// Returns the rectangle [x, y, width, height] of a node's lanes between two times, or null if it is not visible.
 function areaOf(frame, node, fromMs, toMs) {
     const [first, laneCount] = frame.layout.groups.get(node) ?? [], y = frame.yOf(first), height = laneCount * frame.laneHeight;
     if (!laneCount || toMs < frame.fromMs || fromMs > frame.toMs || y > frame.height || y + height < 0) return null;
@@ -259,7 +261,7 @@ function drawBands(pen, frame) {
     }
 }
 
-// What is written beside them, where a node has a line for that: one after the other, as there is room.
+// Labels takeovers and outage bands in each node's header lane, from left to right, where there is space.
 function drawNotes(pen, frame) {
     const { bands, takeovers, self } = frame.happenings, notes = new Map();
     const notesOf = (node) => notes.get(node) ?? notes.set(node, []).get(node);
@@ -272,7 +274,8 @@ function drawNotes(pen, frame) {
     }
     for (const band of bands) {
         const [x, , width] = areaOf(frame, band.node, band.fromMs, band.toMs) ?? [];
-        const first = notes.get(band.node)?.find((note) => note.jobs && note.x >= x && note.x < x + 70); // that is said first
+        // A takeover's label goes first
+        const first = notes.get(band.node)?.find((note) => note.jobs && note.x >= x && note.x < x + 70);
         if (width > 36) notesOf(band.node).push({ x: first?.x ?? x, endX: x + width, band });
     }
     for (const [node, all] of notes) {
@@ -281,52 +284,52 @@ function drawNotes(pen, frame) {
         for (const { x, endX = Infinity, band, jobs } of all.sort((a, b) => a.x - b.x)) {
             if (jobs) pen.sign("takeover", x, y);
             const from = Math.max(x + 9, freeX), end = Math.min(signs.find((sign) => sign.x > x)?.x ?? frame.xOf(frame.toMs), endX);
-            const choices = band ? [bandWords(band, self), band.kind === "cut" ? "cut off" : band.kind]
+            const choices = band ? [bandLabel(band, self), band.kind === "cut" ? "partitioned" : bandLabel(band)]
                 : [`took over ${jobs.size > 1 ? count(jobs.size, "job") : shortJob([...jobs][0])}`, "took over"];
-            const options = { room: end - from - 8, isWhole: true, colour: jobs && pen.look.link };
+            const options = { maxWidth: end - from - 8, isWhole: true, colour: jobs && pen.theme.link };
             if (frame.layout.byJob || band) freeX = from + 8 + (pen.text(choices[0], from, y, options) || pen.text(choices[1], from, y, options));
         }
     }
 }
 
 function drawNames(pen, frame, firstLane, laneCount) {
-    const { look } = pen, { left, width, height } = frame;
-    pen.box(look.paper, 0, 0, left, height);
+    const { theme } = pen, { left, width, height } = frame;
+    pen.box(theme.paper, 0, 0, left, height);
     frame.layout.lanes.slice(firstLane, firstLane + laneCount).forEach(({ node, job, isHead }, i) => {
         const top = frame.yOf(firstLane + i), y = top + frame.laneHeight / 2 + 1;
-        if (isHead) pen.box(look.line, 0, top, width, 1);
-        if (isHead) pen.text(node || "did not run", 0, y, { colour: look.ink, weight: node ? 600 : "italic 400", room: left - 6 });
-        else pen.text(shortJob(job), 10, y, { room: left - 16 });
+        if (isHead) pen.box(theme.line, 0, top, width, 1);
+        if (isHead) pen.text(node || "did not run", 0, y, { colour: theme.ink, weight: node ? 600 : "italic 400", maxWidth: left - 6 });
+        else pen.text(shortJob(job), 10, y, { maxWidth: left - 16 });
     });
 }
 
 function drawAxis(pen, frame, ticks) {
-    const { look } = pen, { left, width, height, now } = frame, nowX = frame.toMs >= now ? frame.xOf(now) : Infinity;
-    pen.box(look.paper, 0, 0, width + 1, AXIS_HEIGHT);
-    pen.box(look.line, 0, AXIS_HEIGHT, width, 1);
+    const { theme } = pen, { left, width, height, now } = frame, nowX = frame.toMs >= now ? frame.xOf(now) : Infinity;
+    pen.box(theme.paper, 0, 0, width + 1, AXIS_HEIGHT);
+    pen.box(theme.line, 0, AXIS_HEIGHT, width, 1);
     for (const [x, words] of ticks) {
-        pen.box(look.line, x, 6, 1, AXIS_HEIGHT - 6);
-        if (x >= left) pen.text(words, x + 5, 13, { room: Math.min(width, nowX - 2) - x - 5, isWhole: true });
+        pen.box(theme.line, x, 6, 1, AXIS_HEIGHT - 6);
+        if (x >= left) pen.text(words, x + 5, 13, { maxWidth: Math.min(width, nowX - 2) - x - 5, isWhole: true });
     }
     if (nowX === Infinity) return;
-    pen.box(look.quiet, nowX, 6, 1, height);
-    pen.text("now", nowX + 4, 13, { colour: look.ink, room: width - nowX - 4, isWhole: true });
+    pen.box(theme.quiet, nowX, 6, 1, height);
+    pen.text("now", nowX + 4, 13, { colour: theme.ink, maxWidth: width - nowX - 4, isWhole: true });
 }
 
 function drawChosen(pen, frame, { block, index }) {
-    const lane = frame.layout.ofPlace[block.place[index]], { ink } = pen.look;
+    const lane = frame.layout.ofPlace[block.place[index]], { ink } = pen.theme;
     const x = Math.max(frame.xOf(block.due[index]), 0) - 8, y = frame.yOf(lane + 0.5) - 10;
     const width = Math.min(frame.xOf(block.end[index]), frame.width) + 11 - x;
     for (const side of [[x, y, width, 1.5], [x, y + 18.5, width, 1.5], [x, y, 1.5, 20], [x + width - 1.5, y, 1.5, 20]]) pen.box(ink, ...side);
 }
 
-// frame: what measure gives, of a scene that also has history, happenings and chosen.
-export function draw(canvas, look, frame) {
-    const pen = new Pen(canvas, look, frame.width, frame.height), { left, scale, fromMs, toMs, height } = frame;
+// Draws one frame. `frame` is the result of measure() for a scene that also has history, happenings and chosen.
+export function draw(canvas, theme, frame) {
+    const pen = new Pen(canvas, theme, frame.width, frame.height), { left, scale, fromMs, toMs, height } = frame;
     const firstLane = Math.max(0, frame.laneAt(AXIS_HEIGHT));
     const laneCount = Math.max(0, Math.min(frame.layout.lanes.length, frame.laneAt(height) + 1) - firstLane);
     const ticks = [...ticksOf(frame)].map(([atMs, words]) => [left + (atMs - fromMs) * scale, words]);
-    for (const [x] of ticks) pen.box(look.panel, x, 0, 1, height);
+    for (const [x] of ticks) pen.box(theme.panel, x, 0, 1, height);
     for (const gap of frame.history.gaps(fromMs, toMs)) pen.hatch(frame.xOf(gap.sinceMs), 0, frame.xOf(gap.untilMs) - frame.xOf(gap.sinceMs), height);
     drawBands(pen, frame);
     drawRuns(pen, frame, firstLane, laneCount);

@@ -1,4 +1,4 @@
-// route.js - where in the page one is, as the address has it: #/VIEW/SUBJECT?NAME=VALUE. All links are made here.
+// route.js - hash-based routing: parses and builds URLs of the form #/VIEW/SUBJECT?NAME=VALUE.
 import { useEffect, useState } from "preact/hooks";
 import { queryOf, setToken } from "./api.js";
 
@@ -10,8 +10,8 @@ function decode(text) {
     }
 }
 
-// A token must stay neither in the history nor in a link that is passed on.
-function takeToken() {
+// Moves a token from the URL into storage, so that it stays out of the browser history and of shared links.
+function consumeToken() {
     const [, token] = /^#token=(\w*)/.exec(location.hash) ?? [];
     if (token === undefined) return;
     history.replaceState(null, "", "#/");
@@ -19,12 +19,12 @@ function takeToken() {
 }
 
 function read() {
-    takeToken();
+    consumeToken();
     const [, view, subject, query] = /^#?\/?([^/?]*)\/?([^?]*)\??(.*)$/.exec(location.hash);
     return { view: view || "now", subject: decode(subject), query: Object.fromEntries(new URLSearchParams(query)) };
 }
 
-// { view, subject, query }; for the shell, which hands it to the view.
+// Returns the current route, { view, subject, query }, and re-renders when it changes.
 export function useRoute() {
     const [route, setRoute] = useState(read);
     useEffect(() => {
@@ -39,14 +39,14 @@ export function useRoute() {
 export const linkTo = (view, subject = "", query = {}) =>
     `#/${view}${subject && `/${encodeURIComponent(subject).replace(/%2F/g, "/")}`}${queryOf(query)}`;
 
-// Of a run, or of a due time for which nothing ran.
+// Returns the link to a run, or to a due time that had no run.
 export const linkToRun = ({ job, run, due_ms }) => linkTo("run", job, { at_ms: due_ms || "", run });
 
 export function go(link) {
     location.hash = link;
 }
 
-// For what changes with each key or move: it leaves no step in the history.
+// Changes the URL without adding a history entry. Used for updates on every keystroke or drag.
 export function replace(link) {
     history.replaceState(null, "", link);
     dispatchEvent(new Event("hashchange"));

@@ -1,47 +1,48 @@
-// run.jsx - one run, or a due time without one: #/run/JOB?at_ms=&run=. Either may be left out; with neither, the last.
+// run.jsx - the view of one run, or of a due time without a run. Route: #/run/JOB?at_ms=&run=; the default is the
+// latest.
 import "./timeline.css";
 import { useRef, useState } from "preact/hooks";
-import { ask, partsOf, runsWithTasks } from "./api.js";
+import { ask, itemsOf, runsWithTasks } from "./api.js";
 import { useLoad, useNow } from "./live.js";
 import { Log } from "./log.jsx";
-import { Caveat, Facts, JobLink, Linked, NodeLink, Section, Sentence, State, Table } from "./parts.jsx";
-import { askRetries } from "./retries.js";
+import { LoadState, Facts, JobLink, Linked, NodeLink, Section, Sentence, State, Table } from "./parts.jsx";
+import { loadRetries } from "./retries.js";
 import { linkTo, linkToRun } from "./route.js";
 import { count, duration, outcomeOf, shortJob, size, time } from "./words.js";
 
 const INSTANTS = /\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?Z/g;
 const localised = (text, now) => text.replace(INSTANTS, (instant) => time(Date.parse(instant), now));
 
-// The answer of /v1/why, with `row`: what became of the run, `retry`: a later attempt that runs,
-// and `doubles`: all runs of a due time that had several.
-async function askAbout(job, { at_ms, run }, signal) {
+// Returns the response of /v1/why, extended with `row` (the run's record), `retry` (a later attempt that is running)
+// and `duplicates` (all runs of the due time, if there were several).
+async function loadRun(job, { at_ms, run }, signal) {
     const runs = async (parameters) => runsWithTasks(await ask("/v1/runs", { job, ...parameters }, { signal }));
     const dueMs = at_ms ?? (run && (await runs({ run }))[0]?.due_ms);
-    if (run && !dueMs) throw Object.assign(new Error("No such run is kept; `katydid runs` lists those that are."), { status: 404 });
-    const answer = await ask("/v1/why", { job, at_ms: dueMs, run }, { signal }), [why] = partsOf(answer, "why");
+    if (run && !dueMs) throw Object.assign(new Error("Run not found; `katydid runs` lists the stored runs."), { status: 404 });
+    const answer = await ask("/v1/why", { job, at_ms: dueMs, run }, { signal }), [why] = itemsOf(answer, "why");
     const window = { since_ms: why.due_ms, until_ms: why.due_ms, limit: 200 }, rows = why.is_due ? await runs(window) : [];
-    const doubles = rows.some((row) => row.duplicate_count) ? await runs({ ...window, duplicates: true }) : [];
-    const retries = await askRetries(rows, signal), named = run && [...rows, ...doubles, ...retries].find((row) => row.run?.startsWith(run));
+    const duplicates = rows.some((row) => row.duplicate_count) ? await runs({ ...window, duplicates: true }) : [];
+    const retries = await loadRetries(rows, signal), named = run && [...rows, ...duplicates, ...retries].find((row) => row.run?.startsWith(run));
     const row = named || rows.find((one) => one.run === why.run), retry = retries.find((one) => one !== row && one.part === row?.part);
-    return { ...answer, why, row, retry, doubles: doubles.filter((one) => one.part === row?.part || row?.part_count) };
+    return { ...answer, why, row, retry, duplicates: duplicates.filter((one) => one.part === row?.part || row?.part_count) };
 }
 
 const tookMs = (row, now) => Math.max(0, (row.ended_ms || now) - row.started_ms);
 
 function factsOf({ why, row }, now) {
     const lateMs = row?.started_ms - why.due_ms - row?.jitter_ms;
-    const start = [row?.jitter_ms && `${duration(row.jitter_ms)} of jitter`, row?.isRetry ? "tried again" : lateMs > 0 && `${duration(lateMs)} late`].filter(Boolean);
+    const start = [row?.jitter_ms && `${duration(row.jitter_ms)} of jitter`, row?.isRetry ? "retry" : lateMs > 0 && `${duration(lateMs)} late`].filter(Boolean);
     const near = (atMs) => atMs > 0 && <a href={linkToRun({ job: why.job, due_ms: atMs })}>{time(atMs, now)}</a>;
     return [
         ["Due", why.is_due && `${time(why.due_ms, now)}${why.trigger?.text ? `, ${why.trigger.text}` : ""}`],
-        ["Due before", !why.is_due && near(why.before_ms)],
-        ["Due after", !why.is_due && near(why.after_ms)],
+        ["Previous due time", !why.is_due && near(why.before_ms)],
+        ["Next due time", !why.is_due && near(why.after_ms)],
         ["Node", row?.started_ms && row.node && <NodeLink name={row.node} />],
         ["Owner", why.owner && (!row?.started_ms || why.owner !== row.node) && <NodeLink name={row?.owner || why.owner} />],
         ["Started", row?.started_ms && [time(row.started_ms, now), ...start].join(", ")],
-        [row?.ended_ms ? "Took" : "Runs for", row?.started_ms && (row.ended_ms || !row.outcome) && duration(tookMs(row, now))],
+        [row?.ended_ms ? "Duration" : "Running for", row?.started_ms && (row.ended_ms || !row.outcome) && duration(tookMs(row, now))],
         ["Attempt", row?.attempt > 1 && row.attempt],
-        ["Used", [row?.cpu_ms && `${duration(row.cpu_ms)} of cpu`, row?.memory_bytes && `${size(row.memory_bytes)} of memory`].filter(Boolean).join(", ")],
+        ["Used", [row?.cpu_ms && `${duration(row.cpu_ms)} of CPU`, row?.memory_bytes && `${size(row.memory_bytes)} of memory`].filter(Boolean).join(", ")],
         ["Frozen", row?.frozen_ms && duration(row.frozen_ms)],
         ["Run", row?.run && <code>{row.run.slice(0, 8)}</code>],
     ];
@@ -56,7 +57,7 @@ const Runs = ({ title, aside, rows, shown, now }) => rows.length > 0 && (
             }, "tight"],
             ["Outcome", (row) => <State word={outcomeOf(row)} />],
             ["Node", (row) => <NodeLink name={row.node} />],
-            ["Took", (row) => row.started_ms > 0 && duration(tookMs(row, now)), "tight"],
+            ["Duration", (row) => row.started_ms > 0 && duration(tookMs(row, now)), "tight"],
             ["Reason", (row) => row.outcome && row.reason, "wide"],
         ]} />
     </Section>
@@ -68,10 +69,10 @@ function Line({ line, why, now }) {
     return <Linked text={localised(line.what ?? "", now)} word={run} link={run && linkToRun({ ...why, run })} />;
 }
 
-function Story({ lines, why, now }) {
-    const [isWhole, setWhole] = useState(false), plain = lines.filter((line) => !line.is_internal);
-    const shown = isWhole || !plain.length ? lines : plain;
-    const toggle = <button class="link" onClick={() => setWhole(!isWhole)}>{isWhole ? "hide" : "show"} internal events</button>;
+function EventLog({ lines, why, now }) {
+    const [showsAll, setShowsAll] = useState(false), plain = lines.filter((line) => !line.is_internal);
+    const shown = showsAll || !plain.length ? lines : plain;
+    const toggle = <button class="link" onClick={() => setShowsAll(!showsAll)}>{showsAll ? "hide" : "show"} internal events</button>;
     return lines.length > 0 && (
         <Section title="Event log" class="story" aside={plain.length > 0 && plain.length < lines.length && toggle}>
             <Table rows={shown} columns={[
@@ -83,8 +84,8 @@ function Story({ lines, why, now }) {
     );
 }
 
-function Told({ answer, named }) {
-    const { why, row, retry, doubles } = answer, now = useNow(), { reason } = row ?? why;
+function RunDetails({ answer, named }) {
+    const { why, row, retry, duplicates } = answer, now = useNow(), { reason } = row ?? why;
     const outcome = row ? outcomeOf(row) : why.outcome ?? (why.is_due ? "no outcome yet" : "not due");
     const run = named ?? row?.run, isOther = named && !row?.run?.startsWith(named), hasLog = run && !row?.part_count && (row?.started_ms > 0 || isOther);
     const spanMs = Math.max(60000, row?.started_ms ? 4 * ((row.ended_ms || now) - why.due_ms) : 0);
@@ -93,9 +94,9 @@ function Told({ answer, named }) {
         <>
             <h1><JobLink job={why.job} /> {row?.part} <span class="quiet">{time(why.due_ms, now)}</span></h1>
             <p class="outcome"><State word={outcome} /> {reason !== outcome && reason && <>· <Sentence text={localised(reason, now)} /></>}</p>
-            {retry && <p class="note busy"><a href={linkToRun(retry)}>It is being tried again</a> on {retry.node}.</p>}
+            {retry && <p class="note busy"><a href={linkToRun(retry)}>A retry is running</a> on {retry.node}.</p>}
             <div class={hasLog ? "columns around" : "columns"}>
-                <Section title="Facts" aside={<a href={linkTo("timeline", "", around)}>on the timeline</a>}>
+                <Section title="Details" aside={<a href={linkTo("timeline", "", around)}>on the timeline</a>}>
                     <Facts facts={factsOf(answer, now)} />
                 </Section>
                 {hasLog && (
@@ -103,9 +104,9 @@ function Told({ answer, named }) {
                         sizeBytes={row?.ended_ms && !isOther ? row.output_bytes : Infinity} />
                 )}
                 <div>
-                    <Runs title="Ran more than once" aside={count(doubles.length, "run")} rows={doubles} shown={row?.run} now={now} />
-                    <Runs title="Parts" rows={why.parts} shown={row?.run} now={now} />
-                    <Story lines={why.story} why={why} now={now} />
+                    <Runs title="Duplicate runs" aside={count(duplicates.length, "run")} rows={duplicates} shown={row?.run} now={now} />
+                    <Runs title="Tasks" rows={why.parts} shown={row?.run} now={now} />
+                    <EventLog lines={why.story} why={why} now={now} />
                 </div>
             </div>
         </>
@@ -115,12 +116,12 @@ function Told({ answer, named }) {
 export function Run({ route: { subject, query } }) {
     const job = shortJob(subject), dueMs = useRef();
     const on = (name, data) => name === "member" || (name === "run" && data.job === job && (data.due_ms === dueMs.current || data.cause || data.run === query.run));
-    const asked = useLoad(JSON.stringify([job, query]), (signal) => askAbout(job, query, signal), { on, everyMs: 5000 });
+    const asked = useLoad(JSON.stringify([job, query]), (signal) => loadRun(job, query, signal), { on, everyMs: 5000 });
     dueMs.current = asked.answer?.why.due_ms;
     return (
         <>
-            {asked.answer ? <Told answer={asked.answer} named={query.run} /> : <h1>{job}</h1>}
-            <Caveat of={asked} />
+            {asked.answer ? <RunDetails answer={asked.answer} named={query.run} /> : <h1>{job}</h1>}
+            <LoadState of={asked} />
         </>
     );
 }

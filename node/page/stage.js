@@ -1,43 +1,43 @@
-// stage.js - the canvas of the timeline under a person's hands: which window it shows, and what is chosen in it.
+// stage.js - mouse, touch and keyboard handling for the timeline canvas: the visible time window and the selection.
 //
-// A move changes the window and asks for a frame; nothing else of the page is rendered for it.
+// Panning or zooming changes the window and requests an animation frame. The rest of the page is not re-rendered.
 import { TONE_BITS } from "./history.js";
 import { nowMs } from "./live.js";
-import { AXIS_HEIGHT, draw, layOut, lookOf, measure } from "./plot.js";
+import { AXIS_HEIGHT, draw, layOut, themeOf, measure } from "./plot.js";
 
 export const SPAN_MS_MIN = 60000, SPAN_MS_MAX = 31 * 86400000;
-const AHEAD = 0.05; // of the window lies beyond now, while it follows
-const REACH = 9, DRAG_MIN = 5; // pixels
-const clamp = (value, least, most) => Math.min(most, Math.max(least, value));
+const AHEAD = 0.05; // fraction of the window that lies in the future while following the current time
+const REACH = 9, DRAG_MIN = 5; // hit radius and minimum drag distance, in pixels
+const clamp = (value, min, max) => Math.min(max, Math.max(min, value));
 
-// The order in which keys step through runs; some begin in the same millisecond.
+// Returns a run's sort key for keyboard navigation. Job and run ID break ties between equal start times.
 const orderOf = (block, i) => [block.start[i] === Infinity ? block.due[i] : block.start[i], `${block.rows[i].job} ${block.rows[i].run}`];
 const compare = (a, b) => a[0] - b[0] || (a[1] < b[1] ? -1 : Number(a[1] > b[1]));
 
 export class Stage {
     spanMs = SPAN_MS_MIN;
-    untilMs = 0; // 0: it follows now
-    chosen = null; // a run { block, index }, { takeovers } or { band }
+    untilMs = 0; // end of the window, or 0 to follow the current time
+    chosen = null; // the selection: { block, index } for a run, { takeovers } or { band }
     #pointers = new Map();
 
-    // The canvas sticks to the top of `scroller`, whose first child is as high as all lanes.
-    // on: { move(), choose(chosen, x, y), open(row), name(lane), look(look) }
+    // Attaches to a canvas that sticks to the top of `scroller`, whose first child is as tall as all lanes together.
+    // `on` holds the callbacks move(), choose(chosen, x, y), open(row), name(lane) and theme(theme).
     constructor(scroller, canvas, on, signal) {
         Object.assign(this, { scroller, canvas, on, signal });
-        const hear = (target, name, act) => target.addEventListener(name, act, { signal, passive: false });
+        const listen = (target, name, act) => target.addEventListener(name, act, { signal, passive: false });
         const watcher = new ResizeObserver(() => this.#restyle());
         watcher.observe(scroller);
         signal.addEventListener("abort", () => watcher.disconnect());
-        hear(matchMedia("(prefers-color-scheme: dark)"), "change", () => this.#restyle());
-        hear(scroller, "scroll", () => this.redraw());
-        hear(canvas, "wheel", (event) => this.#wheel(event));
-        hear(canvas, "pointerdown", (event) => this.#press(event));
-        hear(canvas, "pointermove", (event) => this.#point(event));
-        hear(canvas, "pointerup", (event) => this.#release(event));
-        hear(canvas, "pointercancel", (event) => this.#pointers.delete(event.pointerId));
-        hear(canvas, "pointerleave", () => this.#choose(null));
-        hear(canvas, "blur", () => this.#choose(null));
-        hear(canvas, "keydown", (event) => this.#key(event));
+        listen(matchMedia("(prefers-color-scheme: dark)"), "change", () => this.#restyle());
+        listen(scroller, "scroll", () => this.redraw());
+        listen(canvas, "wheel", (event) => this.#wheel(event));
+        listen(canvas, "pointerdown", (event) => this.#press(event));
+        listen(canvas, "pointermove", (event) => this.#point(event));
+        listen(canvas, "pointerup", (event) => this.#release(event));
+        listen(canvas, "pointercancel", (event) => this.#pointers.delete(event.pointerId));
+        listen(canvas, "pointerleave", () => this.#choose(null));
+        listen(canvas, "blur", () => this.#choose(null));
+        listen(canvas, "keydown", (event) => this.#key(event));
     }
 
     get window() {
@@ -45,22 +45,22 @@ export class Stage {
         return { fromMs: toMs - this.spanMs, toMs };
     }
 
-    // content: { history, happenings, nodes, only }
+    // Sets the data to draw: { history, happenings, nodes, only }.
     show(content) {
         this.content = content;
         this.redraw();
     }
 
     #restyle() {
-        this.look = lookOf(this.canvas);
-        this.on.look(this.look);
+        this.theme = themeOf(this.canvas);
+        this.on.theme(this.theme);
         this.redraw();
     }
 
     redraw() {
         this.request ||= requestAnimationFrame(() => {
             this.request = 0;
-            if (!this.signal.aborted && this.look && this.content) this.#draw();
+            if (!this.signal.aborted && this.theme && this.content) this.#draw();
         });
     }
 
@@ -73,21 +73,22 @@ export class Stage {
 
     #draw() {
         const { scroller, canvas } = this;
-        if (this.look.ratio !== devicePixelRatio * this.look.zoom) this.#restyle(); // it was moved to another screen
-        const { zoom } = this.look, scene = { ...this.content, ...this.window, now: nowMs(), chosen: this.chosen, layout: this.#layOut() };
-        const whole = AXIS_HEIGHT + Math.max(4, scene.layout.lanes.length) * measure(scene).laneHeight + 6;
-        scroller.firstChild.style.height = `${Math.ceil(whole * zoom)}px`;
+        // The browser moved to another screen
+        if (this.theme.ratio !== devicePixelRatio * this.theme.zoom) this.#restyle();
+        const { zoom } = this.theme, scene = { ...this.content, ...this.window, now: nowMs(), chosen: this.chosen, layout: this.#layOut() };
+        const fullHeight = AXIS_HEIGHT + Math.max(4, scene.layout.lanes.length) * measure(scene).laneHeight + 6;
+        scroller.firstChild.style.height = `${Math.ceil(fullHeight * zoom)}px`;
         const { clientWidth, clientHeight, scrollTop } = scroller;
         Object.assign(canvas.style, { width: `${clientWidth}px`, height: `${clientHeight}px` });
         this.frame = measure({ ...scene, width: clientWidth / zoom, height: clientHeight / zoom, scrollTop: scrollTop / zoom });
-        draw(canvas, this.look, this.frame);
+        draw(canvas, this.theme, this.frame);
         clearTimeout(this.timer);
         if (scene.toMs > scene.now) this.timer = setTimeout(() => this.redraw(), clamp(1 / this.frame.scale, 100, 1000));
     }
 
-    // --- the window ---
+    // --- time window ---
 
-    // Who reaches now follows it.
+    // Sets the visible time range. A window that reaches the present starts following the current time.
     setWindow(spanMs, untilMs) {
         this.spanMs = Math.round(clamp(spanMs, SPAN_MS_MIN, SPAN_MS_MAX));
         this.untilMs = untilMs && untilMs < nowMs() + AHEAD * this.spanMs ? Math.round(Math.max(untilMs, this.spanMs + 1)) : 0;
@@ -104,24 +105,24 @@ export class Stage {
         if (share < 0 || this.untilMs) this.move(this.spanMs, this.window.toMs + share * this.spanMs);
     }
 
-    // The time at `share` of the width stays where it is.
+    // Scales the window by `factor`, keeping fixed the time at fraction `share` of its width.
     zoom(factor, share = this.untilMs ? 0.5 : 1) {
         const spanMs = clamp(this.spanMs * factor, SPAN_MS_MIN, SPAN_MS_MAX);
         this.move(spanMs, !this.untilMs && share > 0.9 ? 0 : this.window.toMs + (1 - share) * (spanMs - this.spanMs));
     }
 
-    // --- pointers ---
+    // --- mouse and touch ---
 
     #placeOf({ clientX, clientY }) {
         const { left, top } = this.canvas.getBoundingClientRect();
-        return { x: (clientX - left) / this.look.zoom, y: (clientY - top) / this.look.zoom };
+        return { x: (clientX - left) / this.theme.zoom, y: (clientY - top) / this.theme.zoom };
     }
 
     #shareOf(x) {
         return (x - this.frame.left) / (this.frame.width - this.frame.left);
     }
 
-    // Over the names the wheel scrolls.
+    // Zooms or pans on a wheel event. Over the name column, the wheel scrolls as usual.
     #wheel(event) {
         const share = this.frame ? this.#shareOf(this.#placeOf(event).x) : -1, unit = event.deltaMode ? 30 : 1;
         if (share < 0) return;
@@ -143,11 +144,11 @@ export class Stage {
         if (!was) return this.#hover(is);
         if (!(this.isDragged ||= Math.hypot(is.x - was.x, is.y - was.y) > DRAG_MIN)) return;
         const other = [...this.#pointers.values()].find((place) => place !== was);
-        const apart = (place) => Math.max(20, Math.hypot(place.x - other.x, place.y - other.y));
+        const distance = (place) => Math.max(20, Math.hypot(place.x - other.x, place.y - other.y));
         this.#pointers.set(event.pointerId, is);
-        if (other) return this.zoom(apart(was) / apart(is), this.#shareOf(other.x));
+        if (other) return this.zoom(distance(was) / distance(is), this.#shareOf(other.x));
         this.pan(this.#shareOf(was.x) - this.#shareOf(is.x));
-        if (event.pointerType === "mouse" && is.y !== was.y) this.scroller.scrollTop += (was.y - is.y) * this.look.zoom;
+        if (event.pointerType === "mouse" && is.y !== was.y) this.scroller.scrollTop += (was.y - is.y) * this.theme.zoom;
     }
 
     #release(event) {
@@ -165,7 +166,7 @@ export class Stage {
         this.#choose(found, x, lane);
     }
 
-    // Of what is within reach the worst, as it is drawn; of equals the nearest.
+    // Returns the item under the pointer. Of the runs within reach, prefers the worst outcome, then the nearest.
     #findAt(x, lane) {
         const { frame, layout } = this, { node, isHead } = layout.lanes[lane], atMs = frame.msOf(x);
         const [fromMs, toMs] = [frame.msOf(x - REACH), frame.msOf(x + REACH)];
@@ -173,8 +174,8 @@ export class Stage {
         let best = null;
         frame.history.visit(fromMs, toMs, (block, index) => {
             if (layout.ofPlace[block.place[index]] !== lane || fromMs > frame.now) return;
-            const apart = Math.max(0, Math.min(block.start[index], frame.now) - atMs, atMs - block.end[index]) * frame.scale;
-            const score = (apart < REACH ? 2 * (block.mark[index] & TONE_BITS) : 0) - apart;
+            const distance = Math.max(0, Math.min(block.start[index], frame.now) - atMs, atMs - block.end[index]) * frame.scale;
+            const score = (distance < REACH ? 2 * (block.mark[index] & TONE_BITS) : 0) - distance;
             if (!best || score > best.score) best = { block, index, score };
         });
         const band = frame.happenings.bands.find((one) => one.node === node && one.fromMs <= atMs && atMs <= Math.min(one.toMs, frame.now));
@@ -184,7 +185,7 @@ export class Stage {
     #choose(chosen, x, lane) {
         if (!chosen && !this.chosen) return;
         this.chosen = chosen;
-        this.on.choose(chosen, x * this.look.zoom, this.frame.yOf(lane + 1) * this.look.zoom);
+        this.on.choose(chosen, x * this.theme.zoom, this.frame.yOf(lane + 1) * this.theme.zoom);
         this.redraw();
     }
 
@@ -192,7 +193,7 @@ export class Stage {
         if (this.chosen?.block) this.on.open(this.chosen.block.rows[this.chosen.index]);
     }
 
-    // --- keys ---
+    // --- keyboard ---
 
     #key(event) {
         const side = (way) => () => (event.shiftKey ? this.pan(way / 4) : this.#stepInLane(way));
@@ -206,7 +207,7 @@ export class Stage {
         act();
     }
 
-    // Goes to the run for which costOf(lane, block, index) is least; Infinity: not to that one.
+    // Selects the run with the lowest costOf(lane, block, index). A cost of Infinity excludes a run.
     #stepTo(fromMs, toMs, costOf) {
         let best = { cost: Infinity };
         this.frame.history.visit(fromMs, toMs, (block, index) => {
@@ -218,9 +219,9 @@ export class Stage {
     }
 
     #reveal(run) {
-        const { frame, scroller, look } = this, [atMs] = orderOf(run.block, run.index), top = frame.yOf(run.lane);
+        const { frame, scroller, theme } = this, [atMs] = orderOf(run.block, run.index), top = frame.yOf(run.lane);
         if (run.block.end[run.index] < frame.fromMs || atMs > frame.toMs) this.move(this.spanMs, atMs + this.spanMs / 2);
-        scroller.scrollTop += (Math.min(0, top - AXIS_HEIGHT) + Math.max(0, top + frame.laneHeight - frame.height)) * look.zoom;
+        scroller.scrollTop += (Math.min(0, top - AXIS_HEIGHT) + Math.max(0, top + frame.laneHeight - frame.height)) * theme.zoom;
         this.#draw();
         this.#choose(run, Math.max(this.frame.left, this.frame.xOf(atMs)), run.lane);
     }

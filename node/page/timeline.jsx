@@ -1,51 +1,54 @@
-// timeline.jsx - runs over nodes and time: #/timeline?span_ms=&until_ms=&job=&node=. Without until_ms it follows now.
+// timeline.jsx - runs by node and time. Route: #/timeline?span_ms=&until_ms=&job=&node=; without until_ms it stays
+// live.
 //
-//   history.js, happenings.js (what there is) < plot.js (how it looks) < stage.js (how it is moved) < this file
+//   history.js, happenings.js (data) < plot.js (drawing) < stage.js (input) < this file
 import "./timeline.css";
 import { useEffect, useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
-import { partsOf } from "./api.js";
-import { askStory, happeningsOf } from "./happenings.js";
-import { BAD, DOUBLE, History, ROW_COUNT_MAX, WARN } from "./history.js";
-import { kinds, nowMs, useAsk, useLoad, useNow } from "./live.js";
-import { Sentence, Silent, State } from "./parts.jsx";
-import { LEGEND, bandWords, drawLegend } from "./plot.js";
+import { itemsOf } from "./api.js";
+import { loadEventLog, happeningsOf } from "./happenings.js";
+import { BAD, DUPLICATE, History, ROW_COUNT_MAX, WARN } from "./history.js";
+import { kinds, nowMs, useQuery, useLoad, useNow } from "./live.js";
+import { Sentence, Unreachable, State } from "./parts.jsx";
+import { LEGEND, bandLabel, drawLegend } from "./plot.js";
 import { go, linkTo, linkToRun, replace } from "./route.js";
 import { Stage } from "./stage.js";
 import { count, duration, isToday, number, outcomeOf, shortJob, some, time } from "./words.js";
 
 const SPANS = { "1m": 60000, "15m": 900000, "1h": 3600000, "6h": 21600000, "1d": 86400000, "7d": 604800000, "30d": 2592000000 };
-const KEYS = "← → ↑ ↓ from run to run, Enter opens it, + and − zoom, Shift ← → move, End is now.";
-const ADDRESS_DELAY_MS = 200, TELL_GAP_MS = 250;
+const KEYS = "← → ↑ ↓ select a run, Enter opens it, + and − zoom, Shift ← → pan, End jumps to now.";
+const ADDRESS_DELAY_MS = 200, REDRAW_GAP_MS = 250;
 
-let kept; // who looks at a run and comes back finds what was loaded
-const historyOf = (job) => (kept = kept?.job === job ? kept : new History(job));
+let cached; // the last History, cached so that returning from the run view does not reload it
+const historyOf = (job) => (cached = cached?.job === job ? cached : new History(job));
 
-// All that the nodes have kept: an absence may have begun long before the window. If that is too much, the window's.
+// Loads outages, partitions and takeovers. Reads the whole event log, because an outage may have started long before
+// the window. If the log is too long, reads only the window's part.
 function useHappenings(job, { fromMs, toMs }, members) {
     const options = { on: kinds("member", "job"), everyMs: 10000, keeps: true };
     const [isLong, setIsLong] = useState(false), stepMs = 2 ** Math.ceil(Math.log2(toMs - fromMs));
     const window = isLong ? { sinceMs: Math.floor(fromMs / stepMs) * stepMs || 1, untilMs: Math.ceil(toMs / stepMs) * stepMs } : { sinceMs: 1 };
-    const { answer } = useLoad(JSON.stringify([job, window]), (signal) => askStory({ job, ...window }, signal), options);
+    const { answer } = useLoad(JSON.stringify([job, window]), (signal) => loadEventLog({ job, ...window }, signal), options);
     useEffect(() => void (answer?.cutMs && setIsLong(true)), [answer]);
     return useMemo(() => ({ cutMs: answer?.cutMs, hasAllOfNodes: answer?.hasAllOfNodes, ...happeningsOf(answer ?? { lines: [] }, members, nowMs()) }), [answer, members]);
 }
 
-// Where the address names no span: the shortest that has the newest page of runs in it, up to a day.
+// Returns the default span: the shortest preset that covers the latest 200 runs, at most one day. Returns 0 while
+// loading.
 function useFittingSpan(isWanted, job) {
     const [until_ms] = useState(nowMs);
-    const { answer, error } = useAsk(isWanted && "/v1/runs", { job, until_ms, limit: 200, fields: "due" });
-    const oldestMs = partsOf(answer, "run").at(-1)?.due_ms ?? until_ms - SPANS["15m"];
+    const { answer, error } = useQuery(isWanted && "/v1/runs", { job, until_ms, limit: 200, fields: "due" });
+    const oldestMs = itemsOf(answer, "run").at(-1)?.due_ms ?? until_ms - SPANS["15m"];
     return answer || error ? Object.values(SPANS).find((ms) => ms > until_ms - oldestMs || ms === SPANS["1d"]) : 0;
 }
 
-function RunWords({ row }) {
+function RunTip({ row }) {
     const now = nowMs(), lateMs = row.started_ms - row.due_ms - row.jitter_ms;
     const details = row.count > 1 ? [`${count(row.count, "due time")} from ${time(row.due_ms, now)} to ${time(row.last_due_ms, now)}`] : [
         `due ${time(row.due_ms, now)}`,
-        row.isRetry ? "tried again" : row.started_ms && lateMs > 0 && `${duration(lateMs)} late`,
-        row.started_ms && `${row.ended_ms ? "took" : "runs for"} ${duration(Math.max(0, (row.ended_ms || now) - row.started_ms))}`,
+        row.isRetry ? "retry" : row.started_ms && lateMs > 0 && `${duration(lateMs)} late`,
+        row.started_ms && `${row.ended_ms ? "took" : "running for"} ${duration(Math.max(0, (row.ended_ms || now) - row.started_ms))}`,
         row.attempt > 1 && `attempt ${row.attempt}`,
-        row.duplicate_count && "ran more than once",
+        row.duplicate_count && "duplicate run",
     ];
     return (
         <>
@@ -56,52 +59,52 @@ function RunWords({ row }) {
     );
 }
 
-function ChosenWords({ chosen: { block, index, takeovers, band }, self }) {
+function SelectionTip({ chosen: { block, index, takeovers, band }, self }) {
     const now = nowMs();
-    if (block) return <RunWords row={block.rows[index]} />;
-    if (band) return `${band.node} ${bandWords(band, self)} ${band.toMs === Infinity ? "since" : "from"} ${time(band.fromMs, now)}${band.toMs === Infinity ? "" : ` to ${time(band.toMs, now)}`}`;
+    if (block) return <RunTip row={block.rows[index]} />;
+    if (band) return `${band.node} ${bandLabel(band, self)} ${band.toMs === Infinity ? "since" : "from"} ${time(band.fromMs, now)}${band.toMs === Infinity ? "" : ` to ${time(band.toMs, now)}`}`;
     return `${takeovers[0].node} took over ${some([...new Set(takeovers.map((line) => line.job))])} at ${time(takeovers[0].at_ms, now)}`;
 }
 
-// Beside what is chosen, on the side where there is room. It is also what a screen reader says.
+// Shows a tooltip next to the selection, cached inside the plot. Screen readers announce it too.
 function Tip({ tip, self }) {
     const own = useRef();
     useLayoutEffect(() => {
         const { style, offsetWidth, parentNode } = own.current;
         if (tip) Object.assign(style, { left: `${Math.max(0, Math.min(tip.x - 20, parentNode.clientWidth - offsetWidth))}px`, top: `${tip.y + 4}px` });
     }, [tip]);
-    return <div class="tip" role="status" ref={own}>{tip && <ChosenWords chosen={tip.chosen} self={self} />}</div>;
+    return <div class="tip" role="status" ref={own}>{tip && <SelectionTip chosen={tip.chosen} self={self} />}</div>;
 }
 
-function Legend({ look }) {
+function Legend({ theme }) {
     const own = useRef();
     useLayoutEffect(() => {
-        if (look) own.current.querySelectorAll("canvas").forEach((canvas, i) => drawLegend(canvas, look, Object.keys(LEGEND)[i]));
-    }, [look]);
+        if (theme) own.current.querySelectorAll("canvas").forEach((canvas, i) => drawLegend(canvas, theme, Object.keys(LEGEND)[i]));
+    }, [theme]);
     return <ul class="legend" aria-label="Legend" ref={own}>{Object.keys(LEGEND).map((name) => <li><canvas aria-hidden="true" />{name}</li>)}</ul>;
 }
 
 function tally(history, { fromMs, toMs }, only) {
-    const sum = { runs: 0, bad: 0, missed: 0, doubles: 0 };
+    const sum = { runs: 0, bad: 0, missed: 0, duplicates: 0 };
     history.visit(fromMs, toMs, ({ place, mark, rows }, i) => {
         const { node } = history.places[place[i]];
         if (only && node !== only) return;
         if (node) sum.runs++;
         if (mark[i] & BAD) sum.bad += rows[i].count ?? 1;
         if (mark[i] & WARN) sum.missed += shareOf(rows[i], fromMs, toMs);
-        if (mark[i] & DOUBLE && (only || !rows[i].isSecond)) sum.doubles++;
+        if (mark[i] & DUPLICATE && (only || !rows[i].isSecond)) sum.duplicates++;
     });
     return sum;
 }
 
-// How many due times of a stretch lie in the window, if they are evenly spaced.
+// Estimates how many due times of a range lie in the window, assuming that they are evenly spaced.
 function shareOf({ count: all, due_ms: firstMs, last_due_ms: lastMs }, fromMs, toMs) {
     const stepMs = (lastMs - firstMs) / (all - 1);
     return all > 1 ? Math.floor((Math.min(lastMs, toMs) - firstMs) / stepMs) - Math.ceil(Math.max(0, fromMs - firstMs) / stepMs) + 1 : 1;
 }
 
-// What the picture shows, in words, and what it cannot show.
-function Account({ history, happenings, window, only }) {
+// Summarizes the visible window in words, and warns about missing data.
+function Summary({ history, happenings, window, only }) {
     const now = nowMs(), { fromMs, toMs } = window, sum = tally(history, window, only);
     const isLoading = !history.error && !history.isFull && history.gaps(fromMs, toMs).length > 0;
     const blocks = history.blocks.filter((block) => block.untilMs >= fromMs && block.sinceMs <= toMs);
@@ -112,12 +115,12 @@ function Account({ history, happenings, window, only }) {
     const named = (nodes) => (nodes.length > 3 ? count(nodes.length, "node") : nodes.join(", "));
     const facts = [
         sum.runs || isLoading ? count(sum.runs, "run") : "no runs",
-        sum.bad && `${number(sum.bad)} ended badly`,
-        sum.doubles && `${number(sum.doubles)} ran twice`,
+        sum.bad && `${number(sum.bad)} failed`,
+        sum.duplicates && count(sum.duplicates, "duplicate"),
         sum.missed && `${number(sum.missed)} missed or blocked`,
-        takeovers.length && count(takeovers.length, "take-over"),
-        bands("away").length && `${named(bands("away"))} away`,
-        bands("cut").length && `${named(bands("cut"))} cut off`,
+        takeovers.length && count(takeovers.length, "takeover"),
+        bands("away").length && `${named(bands("away"))} offline`,
+        bands("cut").length && `${named(bands("cut"))} partitioned`,
     ];
     return (
         <div class="account">
@@ -126,13 +129,13 @@ function Account({ history, happenings, window, only }) {
                 {facts.filter(Boolean).map((fact, i) => <>{i > 0 && " · "}<span class="fact">{fact}</span></>)}{isLoading && <span class="quiet waiting"> · loading…</span>}
             </p>
             {history.error?.status > 0 && <p class="note bad" role="alert"><Sentence text={history.error.message} /></p>}
-            <Silent names={silent} />
-            {note && <p class="note warn">In part: {note}.</p>}
-            {history.isFull && <p class="note warn">Only {number(ROW_COUNT_MAX)} runs are loaded at once. Zoom in, or name a job.</p>}
+            <Unreachable names={silent} />
+            {note && <p class="note warn">Incomplete: {note}.</p>}
+            {history.isFull && <p class="note warn">Only {number(ROW_COUNT_MAX)} runs are loaded at once. Zoom in, or filter by job.</p>}
             {happenings.cutMs > 0 && happenings.cutMs < toMs && (
                 <p class="note warn">
-                    Take-overs {!happenings.hasAllOfNodes && "and cuts "}after {time(happenings.cutMs, now)} are not drawn: the nodes have
-                    noted too much. Look at a later time, or name a job.
+                    Takeovers {!happenings.hasAllOfNodes && "and partitions "}after {time(happenings.cutMs, now)} are not shown: there are
+                    too many events. Move to a later time, or filter by job.
                 </p>
             )}
         </div>
@@ -141,13 +144,13 @@ function Account({ history, happenings, window, only }) {
 
 function JobFilter({ job, onChange }) {
     const [typed, setTyped] = useState(null);
-    const { answer } = useAsk(typed !== null && "/v1/jobs", { search: typed, limit: 20, local: true, fields: "name" }, { keeps: true });
-    const names = partsOf(answer, "job").map((one) => one.name);
-    const take = (name) => [setTyped(null), onChange(name.trim())];
-    const input = ({ target: { value }, inputType }) => (!value || (!/^(insertText|delete)/.test(inputType) && names.includes(value)) ? take(value) : setTyped(value));
+    const { answer } = useQuery(typed !== null && "/v1/jobs", { search: typed, limit: 20, local: true, fields: "name" }, { keeps: true });
+    const names = itemsOf(answer, "job").map((one) => one.name);
+    const commit = (name) => [setTyped(null), onChange(name.trim())];
+    const input = ({ target: { value }, inputType }) => (!value || (!/^(insertText|delete)/.test(inputType) && names.includes(value)) ? commit(value) : setTyped(value));
     return (
-        <form onSubmit={(event) => [event.preventDefault(), take(typed ?? job)]}>
-            <input type="search" list="job-names" aria-label="Of one job" placeholder="All jobs" value={typed ?? job} onInput={input}
+        <form onSubmit={(event) => [event.preventDefault(), commit(typed ?? job)]}>
+            <input type="search" list="job-names" aria-label="Filter by job" placeholder="All jobs" value={typed ?? job} onInput={input}
                 onFocus={() => setTyped(job)} onBlur={() => setTyped(null)} autocapitalize="off" spellcheck={false} />
             <datalist id="job-names">{names.map((name) => <option value={name} />)}</datalist>
         </form>
@@ -168,7 +171,7 @@ function Tools({ stage, query, nodes, filter }) {
                 <button aria-pressed={!stage?.untilMs} onClick={() => stage.move(stage.spanMs, stage.untilMs ? 0 : nowMs())}>Follow now</button>
             </span>
             <JobFilter job={query.job ?? ""} onChange={(job) => filter({ job })} />
-            <select aria-label="Of one node" value={query.node ?? ""} onChange={(event) => filter({ node: event.target.value })}>
+            <select aria-label="Filter by node" value={query.node ?? ""} onChange={(event) => filter({ node: event.target.value })}>
                 <option value="">All nodes</option>
                 {[...new Set([...nodes, query.node].filter(Boolean))].map((name) => <option value={name}>{name}</option>)}
             </select>
@@ -176,7 +179,7 @@ function Tools({ stage, query, nodes, filter }) {
     );
 }
 
-// The stage, once its elements are there, and what it wants shown. The address follows it, a moment behind.
+// Creates the Stage after mounting and returns it with its tooltip and theme. Updates the URL shortly after each move.
 function useStage(scroller, query) {
     const [state, setState] = useState({}), latest = useRef();
     const change = (part) => setState((old) => ({ ...old, ...part }));
@@ -185,19 +188,19 @@ function useStage(scroller, query) {
         const control = new AbortController();
         let timer;
         const linkOf = (part) => linkTo("timeline", "", { ...latest.current, span_ms: stage.spanMs, until_ms: stage.untilMs || "", ...part });
-        const settle = () => {
+        const syncUrl = () => {
             clearTimeout(timer);
             timer = 0;
             if (location.hash.startsWith("#/timeline")) replace(linkOf());
         };
-        const filter = (part) => [settle(), go(linkOf(part))];
+        const filter = (part) => [syncUrl(), go(linkOf(part))];
         const toggle = (name, value) => filter({ [name]: latest.current[name] === value ? "" : value });
         const stage = new Stage(scroller.current, scroller.current.querySelector("canvas"), {
-            move: () => [clearTimeout(timer), (timer = setTimeout(settle, ADDRESS_DELAY_MS))],
+            move: () => [clearTimeout(timer), (timer = setTimeout(syncUrl, ADDRESS_DELAY_MS))],
             choose: (chosen, x, y) => change({ tip: chosen && { chosen, x, y } }),
-            open: (row) => [settle(), go(linkToRun(row))],
+            open: (row) => [syncUrl(), go(linkToRun(row))],
             name: ({ node, job }) => (job ? toggle("job", job) : toggle("node", node)),
-            look: (look) => change({ look }),
+            theme: (theme) => change({ theme }),
         }, control.signal);
         change({ stage, filter, isMoving: () => Boolean(timer) });
         return () => [control.abort(), clearTimeout(timer)];
@@ -210,23 +213,23 @@ function useLoading(history, stage) {
     useLayoutEffect(() => {
         if (!stage) return;
         const control = new AbortController();
-        let toldMs = 0, timer = 0;
-        const tell = () => {
-            [timer, toldMs] = [0, performance.now()];
+        let drawnMs = 0, timer = 0;
+        const update = () => {
+            [timer, drawnMs] = [0, performance.now()];
             stage.redraw();
-            setTick(toldMs);
+            setTick(drawnMs);
         };
-        history.follow(() => stage.window, () => (timer ||= setTimeout(tell, toldMs + TELL_GAP_MS - performance.now())), control.signal);
+        history.follow(() => stage.window, () => (timer ||= setTimeout(update, drawnMs + REDRAW_GAP_MS - performance.now())), control.signal);
         return () => [control.abort(), clearTimeout(timer)];
     }, [history, stage]);
 }
 
 export function Timeline({ route: { query } }) {
     const job = query.job ? shortJob(query.job) : "", history = historyOf(job), scroller = useRef();
-    const { stage, filter, isMoving, tip, look } = useStage(scroller, query);
+    const { stage, filter, isMoving, tip, theme } = useStage(scroller, query);
     const fittingMs = useFittingSpan(!(query.span_ms > 0), job), spanMs = query.span_ms > 0 ? Number(query.span_ms) : fittingMs;
-    const { answer } = useAsk("/v1/members", { fields: "name,state,self,silent_ms" }, { on: kinds("member") });
-    const members = useMemo(() => partsOf(answer, "member"), [answer]), now = useNow();
+    const { answer } = useQuery("/v1/members", { fields: "name,state,self,silent_ms" }, { on: kinds("member") });
+    const members = useMemo(() => itemsOf(answer, "member"), [answer]), now = useNow();
     const nodes = members.filter((member) => member.state !== "left").map((member) => member.name);
     useMemo(() => spanMs && stage && !isMoving() && stage.setWindow(spanMs, Number(query.until_ms) || 0), [stage, spanMs, query.until_ms]);
     const window = stage?.window ?? { fromMs: now - SPANS["1m"], toMs: now }, happenings = useHappenings(job, window, members);
@@ -238,17 +241,17 @@ export function Timeline({ route: { query } }) {
             <Tools stage={stage} query={query} nodes={nodes} filter={filter} />
             <div class="plot">
                 <div class="scroller" ref={scroller} tabIndex={-1}>
-                    <div><canvas tabIndex={0} role="application" aria-label={`Runs over nodes and time. ${KEYS}`} /></div>
+                    <div><canvas tabIndex={0} role="application" aria-label={`Runs by node and time. ${KEYS}`} /></div>
                 </div>
                 <Tip tip={tip} self={happenings.self} />
             </div>
-            <Account history={history} happenings={happenings} window={window} only={query.node} />
-            <Legend look={look} />
+            <Summary history={history} happenings={happenings} window={window} only={query.node} />
+            <Legend theme={theme} />
             <p class="quiet small">
-                A blank need not mean that nothing was due. A job keeps its last 100 runs for 30 days, unless it says otherwise;
-                and of one that stands still the latest due times are written down later.
+                A gap does not always mean that nothing was due. By default, a job keeps its last 100 runs for 30 days,
+                and the skipped runs of a suspended job appear with a delay.
             </p>
-            <p class="quiet small wide">Drag to move, turn the wheel to zoom (over the names: to scroll), click a run or a name. Keys: {KEYS}</p>
+            <p class="quiet small wide">Drag to pan, scroll to zoom, click a run to open it or a name to filter. Keys: {KEYS}</p>
         </div>
     );
 }

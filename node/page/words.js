@@ -1,4 +1,4 @@
-// words.js - times, sizes, counts and outcomes as the command line says them. Times are in the reader's zone.
+// words.js - formats times, sizes, counts and outcomes like the command line does. Times use the browser's time zone.
 
 const UNITS = [["d", 86400000], ["h", 3600000], ["m", 60000], ["s", 1000]];
 const DAY = new Intl.DateTimeFormat("en-GB", { weekday: "short", day: "numeric", month: "short" });
@@ -9,7 +9,7 @@ export const count = (value, one, many = `${one}s`) => `${number(value)} ${value
 // The API omits the default namespace; names in addresses may still include it.
 export const shortJob = (job) => job.replace(/^main\//, "");
 
-// "2h 5m"; with one part "2h".
+// Formats a duration with at most `parts` units: "2h 5m", or "2h" if parts is 1.
 export function duration(ms, parts = 2) {
     if (ms < 1000) return `${Math.round(ms)}ms`;
     const first = UNITS.findIndex(([, size]) => ms >= size);
@@ -35,7 +35,7 @@ export function clock(atMs, hasSeconds = true) {
 
 export const isToday = (atMs, nowMs) => new Date(atMs).toDateString() === new Date(nowMs).toDateString();
 
-// The day is left out if it is today, the year if it is this one.
+// Formats a timestamp, omitting the date if it is today and the year if it is the current one.
 export function time(atMs, nowMs) {
     const date = new Date(atMs), today = new Date(nowMs);
     if (Number.isNaN(date.getTime())) return "never";
@@ -50,11 +50,11 @@ export function size(bytes) {
     return `${amount.toFixed(power && amount < 10 ? 1 : 0)} ${["B", "kB", "MB", "GB", "TB"][power]}`;
 }
 
-// "a, b, c and 4 more"
+// Formats a list of names, truncated after `limit`: "a, b, c and 4 more".
 export const some = (names, limit = 3) =>
     names.slice(0, limit).join(", ") + (names.length > limit ? ` and ${number(names.length - limit)} more` : "");
 
-// The tone of an outcome or state is a class and a colour of page.css; its sign says the same without colour.
+// Maps outcomes and states to tones. A tone is a CSS class and colour in page.css; SIGNS has a symbol for each tone.
 const TONES = {
     good: ["ok", "alive"],
     bad: ["failed", "timeout", "lost", "denied", "dead"],
@@ -65,4 +65,4 @@ export const SIGNS = { good: "✓", bad: "✕", warn: "!", busy: "▸", quiet: "
 export const toneOf = (word) => Object.keys(TONES).find((tone) => TONES[tone].includes(word)) ?? "quiet";
 
 export const outcomeOf = (run) => run.outcome ?? (run.started_ms ? "running" : "waiting");
-export const isWrong = (outcome) => ["bad", "warn"].includes(toneOf(outcome));
+export const isFailure = (outcome) => ["bad", "warn"].includes(toneOf(outcome));

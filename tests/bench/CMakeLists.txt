@@ -1,5 +1,5 @@
-# What tools/bench measures with: each program does one thing, ours or bare, and prints one JSON object.
-# They are built with everything else, so that they do not rot, and are no tests.
+# Benchmark programs for tools/bench. Each measures one thing, in katydid or in a baseline, and prints a JSON object.
+# They are not tests, but are always built so that they keep compiling.
 foreach(name runs late mark idle next heap queue)
     add_executable(bench_${name} bench_${name}.c)
     target_compile_definitions(bench_${name} PRIVATE _GNU_SOURCE)

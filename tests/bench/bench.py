@@ -1,10 +1,10 @@
-"""What tools/bench prints: each figure of katydid beside the least that could do the same, measured in turns.
+"""The benchmarks of tools/bench. Compares each measurement of katydid with a minimal baseline program ("bare").
 
-    bench.py [--rounds N] [PART]...      parts: runs late next heap queue waiting slots burst starts memory table idle successor http
+  bench.py [--rounds N] [PART]...
+  parts: runs late next heap queue waiting slots burst starts memory table idle successor http
 
-A round measures ours and bare right after each other, so both meet the same neighbours; the table has the
-medians of both, and as ratio the median of the ratios of the rounds. Nothing here fails because of a figure.
-"""
+Each round measures katydid and the baseline back to back, so that both see the same background load. The table
+shows both medians, and the median of the per-round ratios. No result causes a failure."""
 import argparse
 import collections
 import datetime
@@ -41,7 +41,7 @@ def percentile(values, part):
 
 
 class Table:
-    """Pairs of figures by quantity, in the order in which they were first added."""
+    """Collects (katydid, baseline) measurements by quantity, in insertion order."""
 
     def __init__(self):
         self.rows, self.remarks = {}, []
@@ -79,7 +79,7 @@ def figure(value, unit):
     return f"{text} {unit}".strip()
 
 
-# ---- captured runs, by the library ----
+# ---- process spawning with output capture ----
 
 def measure_runs(table, rounds):
     for _ in range(rounds):
@@ -88,7 +88,7 @@ def measure_runs(table, rounds):
         table.add("  CPU of one", ours["cpu_us"], bare["cpu_us"], "us", "")
 
 
-# ---- lateness, of the loop alone ----
+# ---- timer latency of the event loop ----
 
 def measure_late(table, rounds):
     early = 0
@@ -98,7 +98,7 @@ def measure_late(table, rounds):
             table.add(f"late p50, {rate}/s, heap and timer", ours["p50_us"], bare["p50_us"], "us", "<= 2")
             table.add(f"late p99, {rate}/s, heap and timer", ours["p99_us"], bare["p99_us"], "us", "<= 2")
             early += ours["early"]
-    table.remark(f"due times told early by heap and timer: {early} (goal 0)")
+    table.remark(f"due times fired early by heap and timer: {early} (goal 0)")
 
 
 # ---- the calendar and the trigger heap ----
@@ -117,7 +117,7 @@ def measure_heap(table, rounds):
         table.add("trigger heap of 1,000,000 jobs, a job", size["bytes_per_job"], None, "B", "<= 64 B")
         table.add("  insert p50", size["insert_ns"], None, "ns", "<= 1,000 ns")
         table.add("  pop p50", size["pop_ns"], None, "ns", "<= 1,000 ns")
-        table.add("  pop and set anew p50", size["replace_ns"], None, "ns")
+        table.add("  pop and reinsert p50", size["replace_ns"], None, "ns")
         ours, bare = program("heap", "katydid", 100000, 2), program("heap", "bare", 100000, 2)
         table.add("  CPU of a due time at 100,000/s", ours["cpu_ns"], bare["cpu_ns"], "ns", "<= 1.5")
 
@@ -150,7 +150,7 @@ def job_file(at_ms_by_name):
 
 
 class Burst:
-    """Jobs of one round: 1,000 at one instant, a pause, then a second of 100/s and a second of 1,000/s."""
+    """The jobs of one round: 1,000 at one instant, a pause, then one second at 100/s and one at 1,000/s."""
 
     def __init__(self, begin_ms):
         self.begin_ms = begin_ms
@@ -173,7 +173,7 @@ def sleep_until(ms):
 
 
 def read_rows(node, wanted, deadline_ms):
-    """Rows by job once all have ended, or those that have when time is up."""
+    """Returns the runs by job once all have ended, or those that have ended by the deadline."""
     while True:
         rows = {row["job"]: row for row in node.runs()
                 if row["outcome"] and wanted.get(row["job"]) == history.ms_of(row["due"])}
@@ -183,7 +183,8 @@ def read_rows(node, wanted, deadline_ms):
 
 
 def read_burst(node, burst):
-    """Rows by job. Read in two parts: `runs` gives the newest 1,000, claims made 2 s ahead among them."""
+    """Returns the runs by job. Reads twice, because `runs` lists only the newest 1,000, including claims made 2 s
+    ahead."""
     late = {**burst.dues["100/s"], **burst.dues["1,000/s"]}
     sleep_until(burst.begin_ms + 1500)
     rows = read_rows(node, burst.dues["burst"], burst.slow_ms - 2200)
@@ -191,7 +192,7 @@ def read_burst(node, burst):
     return {**rows, **read_rows(node, late, burst.end_ms + 8000)}
 
 
-def note_burst(table, burst, rows, bare):
+def record_burst(table, burst, rows, bare):
     started = {name: history.ms_of(row["started"]) for name, row in rows.items() if row["started"]}
     early = sum(started[name] < due for name, due in burst.all.items() if name in started)
     if early:
@@ -211,7 +212,7 @@ def note_burst(table, burst, rows, bare):
         late = [started[name] - due for name, due in burst.dues[rate].items() if name in started]
         for name, part in (("p50", 0.5), ("p99", 0.99)):
             paced = bare[rate][f"{name}_us"] / 1000
-            # Instants of the ledger are whole milliseconds: below that there is nothing to compare.
+            # The ledger has millisecond resolution, so a baseline below 1 ms cannot be compared.
             table.add(f"start late {name}, {rate}, agent", percentile(late, part), paced if paced >= 1 else None, "ms")
 
 
@@ -226,7 +227,7 @@ def measure_burst(table, rounds):
             burst = Burst(now_ms() + 7000)
             node.run("apply", "-", *fleet.USER, stdin=job_file(burst.all))
             table.add("2,000 jobs signed and stored by one apply", time.monotonic() - begun, None, "s")
-            note_burst(table, burst, read_burst(node, burst), bare)
+            record_burst(table, burst, read_burst(node, burst), bare)
 
 
 def measure_starts(table, rounds):
@@ -243,7 +244,7 @@ def start_idle(path):
     return process
 
 
-def note_memory(table, node, idle, what, rounds):
+def record_memory(table, node, idle, what, rounds):
     for _ in range(rounds):
         time.sleep(0.3)
         bare = tables.memory_of([idle.pid])
@@ -258,18 +259,18 @@ def measure_memory(table, rounds):
     with tables.Agents() as agents:
         node, idle = agents.first_node(), start_idle(agents.path("idle.db"))
         time.sleep(tables.REST_SECONDS)
-        note_memory(table, node, idle, "no jobs", rounds)
+        record_memory(table, node, idle, "no jobs", rounds)
         node.run("apply", *tables.write_files(agents, 1000), *fleet.USER)
         time.sleep(tables.REST_SECONDS)
-        note_memory(table, node, idle, "1,000 jobs", rounds)
+        record_memory(table, node, idle, "1,000 jobs", rounds)
         idle.stdin.close()
         idle.wait(10)
 
 
-# ---- kill -9 of an owner ----
+# ---- failover after kill -9 of an owner ----
 
-class Succession:
-    """Three nodes and a few jobs every second; whoever owns most of them dies."""
+class Failover:
+    """Measures failover: three nodes run a few jobs every second, and the node that owns the most is killed."""
 
     def __init__(self, agents):
         self.first = agents.first_node("anna")
@@ -283,7 +284,7 @@ class Succession:
         return {row["name"]: row["state"] for row in node.ask("members")["items"]}
 
     def owned(self):
-        """Who owns what, once all live and agree."""
+        """Returns the owner of each job, once all nodes are alive and agree."""
         views = [({row["name"]: row["owner"] for row in node.ask("jobs")}, set(self.states(node).values()))
                  for node in self.nodes.values()]
         owners, states = views[0]
@@ -291,7 +292,8 @@ class Succession:
         return owners if agreed and all(owners.values()) else None
 
     def runs_everywhere(self, owners):
-        """The newest run of each job is its owner's; after a take-over the claims of the one before go on."""
+        """Checks that each job last ran on its owner. After a takeover, the old owner still runs what it had
+        claimed."""
         newest = {}
         for row in self.first.runs()[:100]:
             if row["outcome"] == "ok":
@@ -299,8 +301,9 @@ class Succession:
         return newest == owners
 
     def kill(self):
-        """Milliseconds from the kill to the first start by a successor, and to when a survivor knew."""
-        owners = fleet.wait_until(self.owned, 40, "all three live and agree")
+        """Kills an owner. Returns the ms until a successor first starts a run, and until a survivor detects the
+        failure."""
+        owners = fleet.wait_until(self.owned, 40, "all three nodes are alive and agree")
         fleet.wait_until(lambda: self.runs_everywhere(owners), 40, "every owner runs what it owns")
         names = sorted(self.nodes)
         victim = max(names, key=lambda name: sum(owner == name for owner in owners.values()))
@@ -331,11 +334,11 @@ class Succession:
 
 def measure_successor(table, rounds):
     with tables.Agents() as agents:
-        succession = Succession(agents)
+        succession = Failover(agents)
         for _ in range(rounds):
             start_ms, known_ms = succession.kill()
             table.add("kill -9 of an owner to first start by another", start_ms, known_ms, "ms",
-                      "bare (a survivor knows) + 50 ms")
+                      "bare (failure detection) + 50 ms")
 
 
 PARTS = {"runs": measure_runs, "late": measure_late, "next": measure_next,
@@ -347,7 +350,7 @@ PARTS = {"runs": measure_runs, "late": measure_late, "next": measure_next,
 
 
 def main():
-    parser = argparse.ArgumentParser(description="katydid beside the least that could do the same")
+    parser = argparse.ArgumentParser(description="compares katydid with minimal baseline programs")
     parser.add_argument("--rounds", type=int, default=5)
     parser.add_argument("parts", nargs="*", metavar="PART", help=f"one of: {' '.join(PARTS)} (default all)")
     options = parser.parse_args()

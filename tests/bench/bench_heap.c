@@ -1,12 +1,11 @@
-// bench_heap.c - the trigger heap: its size, its speed, and what each due time costs a loop.
+// bench_heap.c - measures the trigger heap: memory, operation speed, and event-loop CPU time per due time.
 //
-//   bench_heap size COUNT                    COUNT jobs in, then each popped and set anew, then all out
-//   bench_heap katydid|bare RATE SECONDS     RATE due times a second, each an every-job of one second
+//   bench_heap size COUNT                    insert COUNT jobs, pop and reinsert each, then pop all
+//   bench_heap katydid|bare RATE SECONDS     run RATE jobs, each due every second
 //
-// size: operations are timed in batches of 64; the figures are medians over batches of one operation.
-// Replacing is what a running job does: its due time leaves the front and its next one comes in.
-// katydid: the heap, every_next and the daemon's timer in its loop. bare: a binary heap of the same
-// entries in one array, next = due + period, one timerfd and read(). Both count CPU time of the process.
+// `size` times operations in batches of 64 and reports the median per operation. Pop and reinsert is what
+// happens when a job fires. `katydid` uses the heap, every_next and the daemon's timer. `bare` uses a binary
+// heap in one array, next = due + period, a timerfd and read(). Both report the process's CPU time.
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -102,7 +101,7 @@ static void measure_size(size_t count)
     struct batches batches = {base_alloc(count / BATCH + 1, sizeof(int64_t)), 0};
     time_all(&heap, count, insert_one, &batches);
     double insert_ns = median_ns(&batches);
-    size_t bytes = heap.capacity * sizeof *heap.entries + heap.place_count * sizeof *heap.places;
+    size_t bytes = heap.capacity * sizeof *heap.entries + heap.position_count * sizeof *heap.positions;
     time_all(&heap, count, replace_one, &batches);
     double replace_ns = median_ns(&batches);
     time_all(&heap, count, pop_one, &batches);
@@ -112,21 +111,21 @@ static void measure_size(size_t count)
     free(batches.ns);
 }
 
-// ---- due times a second ----
+// ---- due times per second ----
 
 struct run {
     size_t rate, told_count;
     int64_t begin_ms, end_ms;
-    uv_loop_t loop; // from here on: katydid
+    uv_loop_t loop; // this and the next three fields are for katydid mode
     struct feed feed;
     struct timer timer;
     uv_prepare_t before_sleep;
     struct heap heap;
     struct every *jobs;
-    struct heap_entry *entries; // from here on: bare
+    struct heap_entry *entries; // used in bare mode
 };
 
-static void take(struct feed *feed, struct event *event)
+static void on_timer(struct feed *feed, struct event *event)
 {
     struct run *run = CONTAINER_OF(feed, struct run, feed);
     struct heap_entry first;
@@ -159,7 +158,7 @@ static void run_ours(struct run *run)
             exit(1);
         heap_set(&run->heap, (uint32_t)i, due_ms);
     }
-    run->feed.take = take;
+    run->feed.deliver = on_timer;
     uv_loop_init(&run->loop);
     uv_prepare_init(&run->loop, &run->before_sleep);
     run->before_sleep.data = run;

@@ -1,9 +1,9 @@
-// bench_idle.c - the least a daemon with our libraries can be: sockets, a database, and nothing to do.
+// bench_idle.c - baseline for idle memory: the smallest daemon that uses the same libraries as katydid.
 //
 //   bench_idle DATABASE
 //
-// A libuv loop with a UDP socket, a TCP listener and a timer of one second, libsodium, and SQLite with a
-// write-ahead log. Prints a line when it is up and ends when its standard input is closed.
+// Runs a libuv loop with a UDP socket, a TCP listener and a one-second timer, and initializes libsodium and
+// SQLite in WAL mode. Prints a line when ready and exits when its standard input is closed.
 #include <netinet/in.h>
 #include <sodium.h>
 #include <sqlite3.h>
@@ -21,19 +21,19 @@ struct idle {
     uint8_t nonce[24];
 };
 
-static void beat(uv_timer_t *timer)
+static void on_timer(uv_timer_t *timer)
 {
     struct idle *idle = timer->data;
     randombytes_buf(idle->nonce, sizeof idle->nonce);
 }
 
-static void accepted(uv_stream_t *stream, int status)
+static void on_connection(uv_stream_t *stream, int status)
 {
     (void)stream;
     (void)status;
 }
 
-static void make_room(uv_handle_t *handle, size_t size, uv_buf_t *ret)
+static void alloc_buffer(uv_handle_t *handle, size_t size, uv_buf_t *ret)
 {
     static char memory[64];
     (void)handle;
@@ -41,7 +41,7 @@ static void make_room(uv_handle_t *handle, size_t size, uv_buf_t *ret)
     *ret = uv_buf_init(memory, sizeof memory);
 }
 
-static void heard(uv_stream_t *stream, ssize_t size, const uv_buf_t *memory)
+static void on_read(uv_stream_t *stream, ssize_t size, const uv_buf_t *memory)
 {
     (void)memory;
     if (size < 0)
@@ -57,13 +57,13 @@ static void open_all(struct idle *idle)
     uv_udp_bind(&idle->udp, address, 0);
     uv_tcp_init(&idle->loop, &idle->tcp);
     uv_tcp_bind(&idle->tcp, address, 0);
-    uv_listen((uv_stream_t *)&idle->tcp, 16, accepted);
+    uv_listen((uv_stream_t *)&idle->tcp, 16, on_connection);
     uv_timer_init(&idle->loop, &idle->beat);
     idle->beat.data = idle;
-    uv_timer_start(&idle->beat, beat, 1000, 1000);
+    uv_timer_start(&idle->beat, on_timer, 1000, 1000);
     uv_pipe_init(&idle->loop, &idle->input, 0);
     uv_pipe_open(&idle->input, 0);
-    uv_read_start((uv_stream_t *)&idle->input, make_room, heard);
+    uv_read_start((uv_stream_t *)&idle->input, alloc_buffer, on_read);
 }
 
 int main(int argc, char **argv)

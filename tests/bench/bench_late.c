@@ -1,12 +1,11 @@
-// bench_late.c - how long after its due time a loop gets to know of it, and what starting costs those behind
-// it.
+// bench_late.c - measures how late an event loop sees a due time, and how much spawning delays later ones.
 //
 //   bench_late katydid|bare|spawn RATE SECONDS
 //
-// Due times are random milliseconds, RATE of them a second. katydid: the trigger heap behind the
-// deadline timer, set before each sleep as the daemon does. bare: a sorted list behind one timerfd.
-// spawn: bare, and /bin/true is started each time, which is in the figure as the instant before its
-// start. All in a libuv loop, on the wall clock. Never early is the rule; "early" counts breaches.
+// Due times are random milliseconds, RATE per second. `katydid` uses the trigger heap and the deadline timer,
+// rearmed before each sleep as in the daemon. `bare` uses a sorted list and a timerfd. `spawn` is `bare` plus
+// starting /bin/true each time, with lateness taken just before the spawn. All use libuv and the wall clock.
+// "early" counts timers that fired before their due time, which must never happen.
 #include <errno.h>
 #include <signal.h>
 #include <spawn.h>
@@ -25,14 +24,14 @@
 
 struct bench {
     uv_loop_t loop;
-    int64_t *dues_ms; // sorted
+    int64_t *dues_ms; // due times in ascending order
     int64_t *late_ns;
     size_t count, taken_count;
-    struct feed feed; // from here on: katydid
+    struct feed feed; // this and the next three fields are for katydid mode
     struct timer timer;
     struct heap heap;
     uv_prepare_t before_sleep;
-    uv_poll_t poll; // from here on: bare
+    uv_poll_t poll; // this and the following fields are for bare mode
     int descriptor;
     bool spawns;
 };
@@ -50,21 +49,21 @@ static int compare(const void *a, const void *b)
     return (left > right) - (left < right);
 }
 
-static void note(struct bench *bench, int64_t due_ms)
+static void record_lateness(struct bench *bench, int64_t due_ms)
 {
     bench->late_ns[bench->taken_count++] = wall_ns() - due_ms * 1000000;
 }
 
 // ---- katydid ----
 
-static void take(struct feed *feed, struct event *event)
+static void on_timer(struct feed *feed, struct event *event)
 {
     struct bench *bench = CONTAINER_OF(feed, struct bench, feed);
     struct heap_entry first;
     (void)event;
     int64_t wall_ms = clock_wall_ms();
     while (heap_first(&bench->heap, &first) && first.due_ms <= wall_ms) {
-        note(bench, first.due_ms);
+        record_lateness(bench, first.due_ms);
         heap_remove(&bench->heap, first.index);
     }
     if (bench->taken_count == bench->count)
@@ -81,7 +80,7 @@ static void before_sleep(uv_prepare_t *prepare)
 
 static bool open_ours(struct bench *bench)
 {
-    bench->feed.take = take;
+    bench->feed.deliver = on_timer;
     for (size_t i = 0; i < bench->count; i++)
         heap_set(&bench->heap, (uint32_t)i, bench->dues_ms[i]);
     uv_prepare_init(&bench->loop, &bench->before_sleep);
@@ -115,7 +114,7 @@ static void start(void)
         fprintf(stderr, "bench_late: /bin/true does not start\n");
 }
 
-static void fired(uv_poll_t *poll, int status, int events)
+static void on_timerfd(uv_poll_t *poll, int status, int events)
 {
     struct bench *bench = poll->data;
     uint64_t expirations;
@@ -124,7 +123,7 @@ static void fired(uv_poll_t *poll, int status, int events)
     if (read(bench->descriptor, &expirations, sizeof expirations) < 0)
         return;
     while (bench->taken_count < bench->count && bench->dues_ms[bench->taken_count] * 1000000 <= wall_ns()) {
-        note(bench, bench->dues_ms[bench->taken_count]);
+        record_lateness(bench, bench->dues_ms[bench->taken_count]);
         if (bench->spawns)
             start();
     }
@@ -141,7 +140,7 @@ static bool open_bare(struct bench *bench)
         return false;
     bench->poll.data = bench;
     arm(bench);
-    return uv_poll_start(&bench->poll, UV_READABLE, fired) == 0;
+    return uv_poll_start(&bench->poll, UV_READABLE, on_timerfd) == 0;
 }
 
 static void close_bare(struct bench *bench)
@@ -184,7 +183,7 @@ int main(int argc, char **argv)
     }
     bench.spawns = strcmp(argv[1], "spawn") == 0;
     if (bench.spawns)
-        signal(SIGCHLD, SIG_IGN); // the kernel reaps
+        signal(SIGCHLD, SIG_IGN); // let the kernel reap the children
     bool is_ours = strcmp(argv[1], "katydid") == 0;
     uv_loop_init(&bench.loop);
     choose_dues(&bench, seconds);

@@ -1,9 +1,9 @@
-// bench_mark.c - a command that notes when it began: what the jobs of `tools/bench starts` run.
+// bench_mark.c - a command that records its own start time. The jobs of `tools/bench starts` run it.
 //
 //   bench_mark FILE
 //
-// Adds two numbers of 64 bits to the file: the time it was due and the time it began, in microseconds. Who
-// starts it without KATYDID_DUE has all due times at whole seconds.
+// Appends two 64-bit numbers to FILE: the due time and the start time, in microseconds. Without KATYDID_DUE,
+// due times are assumed to be whole seconds.
 #include <fcntl.h>
 #include <stdint.h>
 #include <stdio.h>

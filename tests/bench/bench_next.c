@@ -1,10 +1,11 @@
-// bench_next.c - how long the next due time takes, of the rarest expressions in every zone of this machine.
+// bench_next.c - measures the worst-case time to compute the next due time, for rare expressions in every
+// time zone.
 //
 //   bench_next [DIRECTORY OF ZONES]
 //
-// Each (expression, zone, rule, start) is asked five times and the best of them counts, so that what the
-// machine does besides is left out; the figure is the worst of all those. The starts are the days after a
-// leap day, the beginnings of centuries without one, and the end of the calendar.
+// Each (expression, zone, rule, start) is timed five times and the fastest counts, to exclude background
+// load. The result is the worst of those. The start times are the days after a leap day, the beginnings of
+// centuries without one, and the end of the calendar.
 #include <ftw.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -17,7 +18,7 @@
 #include "node/core/calendar/zone.h"
 #include "proto/limits.h"
 
-enum { ASKED = 5, START_COUNT_MAX = 200, ZONE_COUNT_MAX = 2000 };
+enum { REPEAT_COUNT = 5, START_COUNT_MAX = 200, ZONE_COUNT_MAX = 2000 };
 
 static const char *const expressions[] = {
     "0 0 29 2 MON#5",  "0 0 29 2 */7",    "30 2 29 2 */7", "0 0 * 2 MON#5",    "30 2 L-28 2 */7",
@@ -86,7 +87,7 @@ static void keep_worst(struct worst *worst, double ns, const char *expression, s
 static double next_ns(const struct trigger *trigger, int64_t start_ms)
 {
     double best = 1e18;
-    for (int i = 0; i < ASKED; i++) {
+    for (int i = 0; i < REPEAT_COUNT; i++) {
         int64_t due_ms;
         double begin = now_ns();
         (void)trigger_next(trigger, start_ms, &due_ms);
@@ -100,7 +101,7 @@ static double count_ns(const struct trigger *trigger, int64_t start_ms)
 {
     const int64_t year_ms = 366LL * CALENDAR_DAY_S * 1000;
     double best = 1e18;
-    for (int i = 0; i < ASKED; i++) {
+    for (int i = 0; i < REPEAT_COUNT; i++) {
         int64_t last_ms;
         double begin = now_ns();
         (void)trigger_count_between(trigger, start_ms, start_ms + year_ms, 100000, &last_ms);

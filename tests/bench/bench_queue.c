@@ -1,10 +1,12 @@
-// bench_queue.c - the run queue: its size and its speed while many wait.
+// bench_queue.c - measures the memory and speed of the run queue when many runs are waiting.
 //
-//   bench_queue DISCIPLINE COUNT DEMANDS     COUNT wait for 8 slots, with so many different demands
+//   bench_queue DISCIPLINE COUNT DEMANDS     COUNT runs wait for 8 slots, with DEMANDS distinct resource
+//   demands
 //
-// A turn is what a busy node does: a run comes, one ends, the next starts. Each call is timed by itself, with
-// one reading of the clock in it; the figures are medians. next: all moves of a turn, and hearing that there
-// is no more. remove: of one that waits, anywhere in line, which is the dear case. Bytes are malloc's count.
+// Each cycle imitates a busy node: one run arrives, one ends and the next starts. Calls are timed
+// individually, including one clock read, and medians are reported. `next` covers all scheduling decisions of
+// a cycle, including the final empty one. `remove` removes a waiting run from a random position, the
+// expensive case. Memory is as reported by malloc.
 #include <malloc.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -50,11 +52,11 @@ static size_t allocated_bytes(void)
     return mallinfo2().uordblks;
 }
 
-// `place` holds the entry from now on, and the entry knows it.
+// Queues a new entry and stores it in `place`, which the entry points back to. Returns the time taken in ns.
 static int64_t add(struct queue_entry **place)
 {
     const struct resources_item memory = {RESOURCES_MEMORY, (1 + random_below(demand_count)) << 20};
-    struct queue_wish wish = {.came_ms = (int64_t)now_ms, .length_ms = 1000 + random_below(60000)};
+    struct queue_params wish = {.due_ms = (int64_t)now_ms, .length_ms = 1000 + random_below(60000)};
     wish.priority = (uint8_t)random_below(101);
     int64_t begin_ns = now_ns();
     *place = queue_add(&queue, &wish, &(struct resources){&memory, 1}, now_ms);

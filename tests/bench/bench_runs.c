@@ -1,12 +1,11 @@
-// bench_runs.c - how many commands a second can be started, listened to and reaped, 16 at a time.
+// bench_runs.c - measures how many commands per second can be spawned, captured and reaped, 16 at a time.
 //
 //   bench_runs katydid|bare|durable COUNT [DATABASE]
 //
-// katydid: spawn_start(), as the runner calls it. bare: posix_spawn with its files set and in a session of
-// its own, as every job of ours must be: where the kernel schedules by session (autogroup), a new one
-// delays a start by far more than all else that we do, and only a limit that pays it too is one.
-// durable: bare, and a row for each end in SQLite, synchronous=FULL, one commit for all that ended in
-// the same turn of the loop. All else is the same loop over epoll: two pipes and a pidfd per command.
+// `katydid` uses spawn_start(), as the runner does. `bare` uses posix_spawn with redirected files and a new
+// session, which every job needs. With autogroup scheduling a new session dominates the cost of a start, so a
+// fair baseline must create one too. `durable` is `bare` plus one SQLite row per result (synchronous=FULL),
+// committed once per loop iteration. All modes share an epoll loop with two pipes and a pidfd per command.
 #include <errno.h>
 #include <fcntl.h>
 #include <pwd.h>
@@ -25,17 +24,17 @@
 #include "node/io/runner/exec/environment.h"
 #include "node/io/runner/exec/spawn.h"
 
-enum { IN_FLIGHT = 16, END_COUNT = 3 }; // of a command we watch: output, errors, pidfd
+enum { IN_FLIGHT = 16, END_COUNT = 3 }; // three descriptors per command: stdout, stderr, pidfd
 
 struct slot {
     int ends[END_COUNT];
-    int open_count; // 0: free
+    int open_count; // descriptors still open, or 0 if the slot is free
     int64_t started_ns;
 };
 
 struct bench {
     bool is_katydid;
-    sqlite3 *database; // NULL: nothing is kept
+    sqlite3 *database; // NULL if results are not stored
     sqlite3_stmt *insert;
     struct account_cache accounts;
     const struct account *account;
@@ -63,7 +62,8 @@ static int64_t now_ns(void)
     return (int64_t)now.tv_sec * 1000000000 + now.tv_nsec;
 }
 
-// Of this process and of all it has reaped; far steadier than the rate on a machine that others use too.
+// Returns the CPU time of this process and its reaped children. On a shared machine it varies less than the
+// rate.
 static double cpu_us(void)
 {
     double sum = 0;
@@ -143,7 +143,7 @@ static void run_sql(struct bench *bench, const char *sql)
     exit(1);
 }
 
-static void keep(struct bench *bench, const struct slot *slot, int status)
+static void store_result(struct bench *bench, const struct slot *slot, int status)
 {
     if (!bench->in_transaction)
         run_sql(bench, "BEGIN");
@@ -157,7 +157,7 @@ static void keep(struct bench *bench, const struct slot *slot, int status)
     sqlite3_reset(bench->insert);
 }
 
-// False: there may be more to read.
+// Drains and closes one descriptor of a command. Returns false if there may be more to read.
 static bool finish_end(struct bench *bench, struct slot *slot, uint32_t end)
 {
     char chunk[4096];
@@ -169,14 +169,14 @@ static bool finish_end(struct bench *bench, struct slot *slot, uint32_t end)
         siginfo_t info;
         check(waitid(P_PIDFD, (id_t)fd, &info, WEXITED) == 0, "waitid");
         if (bench->database)
-            keep(bench, slot, info.si_status);
+            store_result(bench, slot, info.si_status);
     }
-    epoll_ctl(bench->epoll, EPOLL_CTL_DEL, fd, NULL); // a child before its exec may hold it open
+    epoll_ctl(bench->epoll, EPOLL_CTL_DEL, fd, NULL); // a child may hold a copy until it execs
     close(fd);
     return true;
 }
 
-static void turn(struct bench *bench)
+static void poll_once(struct bench *bench)
 {
     struct epoll_event events[IN_FLIGHT * END_COUNT];
     while (bench->running_count < IN_FLIGHT && bench->started_count < bench->wanted_count)
@@ -216,14 +216,14 @@ int main(int argc, char **argv)
     if (argc == 4)
         open_database(&bench, argv[3]);
     const struct passwd *entry = getpwuid(geteuid());
-    check(entry != NULL, "who we are");
+    check(entry != NULL, "looking up the current user");
     bench.account = account_find(&bench.accounts, entry->pw_name, 1);
-    check(bench.account != NULL, "our account");
+    check(bench.account != NULL, "looking up the user's account");
     bench.epoll = epoll_create1(EPOLL_CLOEXEC);
     int64_t begun_ns = now_ns();
     double begun_us = cpu_us();
     while (bench.ended_count < bench.wanted_count)
-        turn(&bench);
+        poll_once(&bench);
     double seconds = (double)(now_ns() - begun_ns) / 1e9;
     printf("{\"runs_per_second\": %.1f, \"cpu_us\": %.1f}\n", (double)bench.ended_count / seconds,
            (cpu_us() - begun_us) / (double)MAX_OF(bench.ended_count, (size_t)1));

@@ -1,8 +1,8 @@
-"""Jobs of every second by clustered Quartz (quartz/Peer.java), on a PostgreSQL of its own that is as durable as usual.
+"""Benchmarks clustered Quartz (quartz/Peer.java) with every-second jobs, on a private PostgreSQL with default
+durability.
 
-Quartz leaves nothing out, it falls behind. Each mark has the time its run was due, so what has not begun 1.5 s after
-the window is missing. It goes for LEAD_SECONDS first, so that being 5 % too slow is enough for that.
-"""
+Under overload Quartz falls behind instead of skipping runs, so a run counts as missing if it has not started 1.5
+s after the window. Quartz first runs for LEAD_SECONDS, so that being 5% too slow is enough to be detected."""
 import contextlib
 import glob
 import os
@@ -29,7 +29,8 @@ def postgres_program(name):
 
 
 def build_peer(table, build):
-    """Its class path; None, with a remark, where it cannot be built or run."""
+    """Builds the Quartz program and returns its class path. Adds a remark and returns None if it cannot be built or
+    run."""
     found = {"`mvn`": shutil.which("mvn"), "`java`": shutil.which("java"), "PostgreSQL": postgres_program("initdb")}
     if not all(found.values()):
         table.remark(f"Quartz was not measured: there is no {next(name for name in found if not found[name])} here")
@@ -38,7 +39,7 @@ def build_peer(table, build):
     made = subprocess.run(["mvn", "-B", "-q", f"-Dout={out}", "compiler:compile", "dependency:build-classpath"],
                           cwd=SOURCE, capture_output=True, text=True, check=False)
     if made.returncode != 0:
-        table.remark(f"Quartz was not measured, it does not build: {(made.stdout + made.stderr).strip()[:200]}")
+        table.remark(f"Quartz was not measured, the build failed: {(made.stdout + made.stderr).strip()[:200]}")
         return None
     return f"{out / 'classes'}:{(out / 'classpath').read_text()}"
 
@@ -54,10 +55,10 @@ def running(command, stop, **options):
 
 @contextlib.contextmanager
 def database(folder):
-    """Its JDBC address. With a password: whoever gets in may run commands."""
+    """Starts PostgreSQL and yields its JDBC URL. A password is set, because any client could run commands."""
     options, password = {"cwd": folder, "stdout": subprocess.DEVNULL}, secrets.token_hex()
     pathlib.Path(folder, "password").write_text(password)
-    if os.geteuid() == 0:  # PostgreSQL refuses to be root
+    if os.geteuid() == 0:  # PostgreSQL refuses to run as root
         for path in (os.path.join(folder, "password"), folder):
             shutil.chown(path, "nobody")
         options.update(user="nobody", group=65534, extra_groups=[])
@@ -76,7 +77,7 @@ def database(folder):
 def run(peer, mark, count, observe):
     with tempfile.TemporaryDirectory(prefix="katydid-quartz-") as folder, database(folder) as url:
         path = os.path.join(folder, "marks")
-        # VFORK: the usual way starts a helper program before each command.
+        # Use VFORK, because Java's default mechanism starts a helper program before each command.
         command = ["java", "-cp", peer, "-Djdk.lang.Process.launchMechanism=VFORK",
                    "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn", "Peer", str(count), str(WARM_SECONDS), mark, path]
         with running(command, signal.SIGKILL, stdout=subprocess.PIPE, env={**os.environ, "JDBC_URL": url}) as java:

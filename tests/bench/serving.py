@@ -1,4 +1,4 @@
-# serving.py - what HTTP costs the jobs: 500 open streams and wrk at full speed, beside the same agent left alone.
+# serving.py - measures how HTTP load delays jobs: 500 open streams and wrk at full speed, against an unloaded agent.
 import re
 import selectors
 import subprocess
@@ -14,35 +14,35 @@ PATHS = ("/v1/status", "/v1/runs?limit=100", "/metrics", "/")
 
 
 class Listeners(threading.Thread):
-    """Streams of events that are read, until the end of the `with`."""
+    """Context manager that keeps event streams open and reads them in a thread."""
 
     def __init__(self, http):
         super().__init__()
-        self.selector, self.goes_on, self.event_count = selectors.DefaultSelector(), True, 0
+        self.selector, self.is_running, self.event_count = selectors.DefaultSelector(), True, 0
         for _ in range(STREAM_COUNT):
             connection = http.connect()
             connection.sendall(f"GET /v1/events HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer {http.token}\r\n\r\n".encode())
             self.selector.register(connection, selectors.EVENT_READ)
 
     def run(self):
-        while self.goes_on:
+        while self.is_running:
             for key, _ in self.selector.select(0.1):
                 self.event_count += key.fileobj.recv(1 << 16).count(b"event: run")
-            time.sleep(0.1)  # or this reader is the load
+            time.sleep(0.1)  # throttle, so that this reader does not become the load
 
     def __enter__(self):
         self.start()
         return self
 
     def __exit__(self, *_):
-        self.goes_on = False
+        self.is_running = False
         self.join()
         for key in list(self.selector.get_map().values()):
             key.fileobj.close()
 
 
 def late_ms(node, action):
-    """p50 and p99 of the runs that were due meanwhile, and what `action` returned."""
+    """Runs `action`. Returns the p50 and p99 start delay of the runs due meanwhile, and the action's result."""
     since_ms, result, until_ms = time.time() * 1000, action(), time.time() * 1000
     rows = [row for row in node.runs() if row["started"] and since_ms <= history.ms_of(row["due"]) <= until_ms]
     values = sorted(history.ms_of(row["started"]) - history.ms_of(row["due"]) for row in rows)
@@ -50,14 +50,14 @@ def late_ms(node, action):
 
 
 def wrk(node, http, path):
-    """Requests a second, and the agent's PSS just before the end."""
+    """Runs wrk. Returns the requests per second, and the agent's PSS just before the end."""
     with subprocess.Popen(["wrk", "-t1", "-c50", f"-d{SECONDS}s", "-H", f"Authorization: Bearer {http.token}", http.url + path],
                           stdout=subprocess.PIPE, text=True) as process:
         time.sleep(SECONDS - 1)
         size_mb = tables.memory_of((node.runner, node.network_process()))[1]
-        said = process.stdout.read()
-    assert "Non-2xx" not in said and "Socket errors" not in said, said
-    return float(re.search(r"Requests/sec:\s+(\S+)", said)[1]), size_mb
+        output = process.stdout.read()
+    assert "Non-2xx" not in output and "Socket errors" not in output, output
+    return float(re.search(r"Requests/sec:\s+(\S+)", output)[1]), size_mb
 
 
 def measure(table, rounds):

@@ -1,9 +1,9 @@
-"""Jobs of every second: how many are held, how late they start, what one costs; beside robfig/cron (peer/main.go).
+"""Compares katydid with robfig/cron (peer/main.go) on every-second jobs: sustained rate, start delay and CPU per
+run.
 
-Both start the same command, which notes when it was due and when it began (bench_mark.c). What is missing there
-was not run. The CPU is that of the scheduler alone: what a command costs itself is in neither figure. Without Go
-only ours are measured, and that is said. How many are held is also compared with clustered Quartz (quartz.py).
-"""
+Both start the same command, which records its due time and start time (bench_mark.c); a missing record means a
+missed run. CPU time covers only the scheduler, not the commands. Without Go, only katydid is measured. The
+sustained rate is also compared with clustered Quartz (quartz.py)."""
 import collections
 import json
 import os
@@ -25,7 +25,7 @@ Result = collections.namedtuple("Result", "rate missing late_us cpu_us")
 
 
 def cpu_seconds(pids):
-    """User and system time of the processes, without their children."""
+    """Returns the user and system CPU time of the processes, excluding their children."""
     ticks = 0
     for pid in pids:
         with open(f"/proc/{pid}/stat", encoding="ascii") as file:
@@ -34,14 +34,14 @@ def cpu_seconds(pids):
 
 
 def read_marks(path, begin_us, end_us):
-    """How late each run was that was due in between."""
+    """Returns the sorted start delays of the runs that were due in the given range."""
     with open(path, "rb") as file:
         marks = struct.iter_unpack("=qq", file.read())
         return sorted(began - due for due, began in marks if begin_us <= due < end_us)
 
 
 def observe(pids, path, count):
-    """What becomes of so many jobs of every second, once they go."""
+    """Measures `count` every-second jobs once they have reached a steady state."""
     time.sleep(SETTLE_SECONDS)
     begin = int(time.time()) + 1
     time.sleep(begin - time.time())
@@ -76,21 +76,21 @@ def run_peer(peer, mark, count):
 
 
 def build_peer(table, build):
-    """Its path; None, with a remark, where it cannot be built."""
+    """Builds the Go baseline and returns its path. Adds a remark and returns None if it cannot be built."""
     go, peer = shutil.which("go", path=os.environ.get("PATH", "") + ":/usr/local/go/bin"), os.path.join(build, "peer")
     if not go:
         table.remark("robfig/cron was not measured: there is no `go` here")
         return None
     made = subprocess.run([go, "build", "-o", peer, "."], cwd=PEER, capture_output=True, text=True, check=False)
     if made.returncode != 0:
-        table.remark(f"robfig/cron was not measured, it does not build: {made.stderr.strip()[-200:]}")
+        table.remark(f"robfig/cron was not measured, the build failed: {made.stderr.strip()[-200:]}")
         return None
-    table.remark("BARE of jobs of every second is robfig/cron")
+    table.remark("the baseline for every-second jobs is robfig/cron")
     return peer
 
 
 def highest_rate(run, rates=RATES):
-    """The most jobs of every second of which none was left out, and none before."""
+    """Returns the highest rate reached before the first rate at which a run was missed."""
     held = 0
     for count in rates:
         if run(count).missing:
@@ -100,7 +100,7 @@ def highest_rate(run, rates=RATES):
 
 
 def highest_rate_of_quartz(table, build, mark):
-    """None where it cannot be measured."""
+    """Returns the highest rate that Quartz sustains, or None if it cannot be measured."""
     peer = quartz.build_peer(table, build)
     return peer and highest_rate(lambda count: quartz.run(peer, mark, count, observe), quartz.RATES)
 
@@ -120,12 +120,12 @@ def measure(table, rounds, build):
     for _ in range(rounds):
         many, few = pair(lambda run: run(1000)), pair(lambda run: run(200))
         for name, results, value_of, unit, goal in (
-                ("1,000 jobs of every second: runs", many, lambda result: result.rate, "/s", "1,000 /s"),
-                ("1,000 jobs of every second: CPU of a run", many, lambda result: result.cpu_us, "us", "<= 1.1"),
-                ("200 jobs of every second: late p50", few, lambda result: late_ms(result, 50), "ms", "<= 0.25"),
-                ("200 jobs of every second: late p99", few, lambda result: late_ms(result, 99), "ms", "<= 0.25"),
-                ("200 jobs of every second: CPU of a run", few, lambda result: result.cpu_us, "us", "")):
+                ("1,000 every-second jobs: runs", many, lambda result: result.rate, "/s", "1,000 /s"),
+                ("1,000 every-second jobs: CPU of a run", many, lambda result: result.cpu_us, "us", "<= 1.1"),
+                ("200 every-second jobs: late p50", few, lambda result: late_ms(result, 50), "ms", "<= 0.25"),
+                ("200 every-second jobs: late p99", few, lambda result: late_ms(result, 99), "ms", "<= 0.25"),
+                ("200 every-second jobs: CPU of a run", few, lambda result: result.cpu_us, "us", "")):
             table.add(name, *(result and value_of(result) for result in results), unit, goal)
     ours, bare = pair(highest_rate)
-    table.add("jobs of every second, none left out", ours, bare, "", ">= 1.2")
+    table.add("every-second jobs, none missed", ours, bare, "", ">= 1.2")
     table.add("  beside clustered Quartz on PostgreSQL", ours, highest_rate_of_quartz(table, build, mark), "", ">= 10")

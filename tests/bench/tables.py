@@ -1,4 +1,4 @@
-"""Large tables of jobs and large fleets at rest, on real agents: what a command takes, what a job and a node cost."""
+"""Benchmarks large job tables and large idle fleets on real agents: command latency, and cost per job and per node."""
 import json
 import os
 import time
@@ -6,14 +6,14 @@ import time
 import control
 import fleet
 
-FILE_JOB_COUNT = 20000  # a file has a bound
+FILE_JOB_COUNT = 20000  # job files have a size limit
 IDLE_NODE_COUNT = 60
 IDLE_SECONDS = 60
-REST_SECONDS = 22  # an agent gives memory back 5 s, and again 20 s, after the last thing it wrote
+REST_SECONDS = 22  # an agent releases memory 5 s and 20 s after its last write
 
 
 class Agents:
-    """A fleet for one part of the bench."""
+    """Context manager that provides a fleet for one benchmark."""
 
     def __enter__(self):
         self.fleet = fleet.Fleet("bench")
@@ -24,7 +24,7 @@ class Agents:
 
 
 def write_files(agents, count, first_command="true"):
-    """Jobs that are not due while they are measured. Returns the paths."""
+    """Writes job files whose jobs are not due during the measurement. Returns the paths."""
     paths = []
     for first in range(0, count, FILE_JOB_COUNT):
         paths.append(agents.path(f"jobs-{first}.yaml"))
@@ -48,7 +48,7 @@ def restart(node, count):
 
 
 def memory_of(pids):
-    """(RSS, PSS) of the processes together, in MB."""
+    """Returns the total (RSS, PSS) of the processes, in MB."""
     sums = {"Rss": 0, "Pss": 0}
     for pid in pids:
         with open(f"/proc/{pid}/smaps_rollup", encoding="ascii") as file:
@@ -67,7 +67,7 @@ def measure_table(table, count, goals):
         for what, command, goal in (("apply", "true", goals[0]), ("apply with one of them edited", "date", goals[1])):
             paths = write_files(agents, count, command)
             table.add(f"{count:,} jobs: {what}", seconds_of(lambda: node.run("apply", *paths, *fleet.USER)), None, "s", goal)
-            time.sleep(1 + count / 50000)  # they are taken, and their epochs stored
+            time.sleep(1 + count / 50000)  # wait for the takeovers and for their epochs to be stored
         table.add(f"{count:,} jobs: jobs", seconds_of(lambda: node.run("jobs")), None, "s", goals[2])
         node.stop()
         table.add(f"{count:,} jobs: restart", seconds_of(lambda: restart(node, count)), None, "s", goals[3])
@@ -97,16 +97,16 @@ def add_waiting(agents, node, job_count, per_job, due_s):
 
 
 def watch(node, other, is_over):
-    """How often `other` was seen to doubt `node`."""
-    doubts = 0
+    """Polls `other` until is_over(), and returns how often it suspected `node`."""
+    suspicions = 0
     while not is_over():
-        doubts += control.count(other, "members") != 2
+        suspicions += control.count(other, "members") != 2
         time.sleep(0.3)
-    return doubts
+    return suspicions
 
 
 def measure_waiting(table, count, per_job):
-    """So many runs wait on one of two nodes, behind one that takes its only slot; then the other begins anew."""
+    """Queues `count` runs on one of two nodes, behind a run that holds its only slot, then restarts the other node."""
     agents, what = fleet.Fleet("waiting"), f"{count:,} waiting runs, {per_job} a job"
     try:
         node = agents.node("one")
@@ -117,28 +117,28 @@ def measure_waiting(table, count, per_job):
         other = agents.join("two", node)
         due_s = int(time.time()) + 8 + REST_SECONDS + count // per_job // 2500
         add_waiting(agents, node, count // per_job, per_job, due_s)
-        time.sleep(max(0, due_s - 3 - time.time()))  # they are not claimed yet
+        time.sleep(max(0, due_s - 3 - time.time()))  # measure before the runs are claimed
         before_mb = memory_of([node.network_process()])[1]
         fleet.wait_until(lambda: control.count(other, "members") == 2, 30, "they see each other")
-        doubts = watch(node, other, lambda: time.time() > due_s + per_job / 5 + count / 5000 + REST_SECONDS)
+        suspicions = watch(node, other, lambda: time.time() > due_s + per_job / 5 + count / 5000 + REST_SECONDS)
         table.add(f"{what}: in the queue", control.count(node, "queued"), None, "", "all")
         added_mb = memory_of([node.network_process()])[1] - before_mb
         table.add(f"{what}: memory of one, with its claim", added_mb * 2 ** 20 / count, None, "B", "<= 400 B")
-        table.add(f"{what}: looks at which their node was suspected", doubts, None, "", "0")
+        table.add(f"{what}: polls in which their node was suspected", suspicions, None, "", "0")
         other.kill()
         other.start()
         fleet.wait_until(lambda: control.count(other, "members") == 2, 30, "they see each other")
         begun = time.monotonic()
-        doubts = watch(node, other, lambda: time.monotonic() > begun + (3 if control.count(node, "queued") == count else 120))
-        table.add(f"{what}: taken anew as a node came back, in the queue", control.count(node, "queued"), None, "", "all")
-        table.add(f"{what}: taken anew, 3 s or more", time.monotonic() - begun, None, "s")
-        table.add(f"{what}: taken anew, looks at which it was suspected", doubts, None, "", "0")
+        suspicions = watch(node, other, lambda: time.monotonic() > begun + (3 if control.count(node, "queued") == count else 120))
+        table.add(f"{what}: queued after a takeover when a node returns", control.count(node, "queued"), None, "", "all")
+        table.add(f"{what}: takeover time (at least 3 s)", time.monotonic() - begun, None, "s")
+        table.add(f"{what}: takeover, polls in which it was suspected", suspicions, None, "", "0")
     finally:
         agents.close()
 
 
 def cpu_of_burst_us(binary, options):
-    """Of one of 1,000 runs that are due at once: in both processes of the agent, without the command's own."""
+    """Returns the agent's CPU time per run when 1,000 runs are due at once, excluding the commands themselves."""
     fleet.BINARY, ours = binary, fleet.BINARY
     agents = fleet.Fleet("slots")
     try:
@@ -150,7 +150,7 @@ def cpu_of_burst_us(binary, options):
         jobs = {f"job-{i}": {"at": times, "run": ["/bin/true"]} for i in range(1000)}
         node.run("apply", "-", *fleet.USER, stdin=json.dumps({"katydid": 1, "jobs": jobs}))
         pids = (node.runner, node.network_process())
-        time.sleep(max(0, due_s + 2.5 - time.time()))  # the first of them shows the runner its jobs
+        time.sleep(max(0, due_s + 2.5 - time.time()))  # skip the first burst, which sends the jobs to the runner
         used_s = sum(map(running_seconds_of, pids))
         time.sleep(9)
         return (sum(map(running_seconds_of, pids)) - used_s) * 1e6 / 3000
@@ -160,7 +160,8 @@ def cpu_of_burst_us(binary, options):
 
 
 def measure_slots(table, rounds):
-    """Beside KATYDID_WITHOUT_QUEUE, a build from before there was one; else beside this one with room for all."""
+    """Measures the queue's overhead against KATYDID_WITHOUT_QUEUE, a build without a queue, or else against 1,024
+    slots."""
     former = os.environ.get("KATYDID_WITHOUT_QUEUE")
     bare = (former, ()) if former else (fleet.BINARY, ("--slots", "1024"))
     for _ in range(rounds):
@@ -169,7 +170,7 @@ def measure_slots(table, rounds):
 
 
 def running_seconds_of(pid):
-    """Of all threads, in the scheduler's own count: an idle process does not reach a tick."""
+    """Returns the CPU time of all threads from schedstat, because an idle process uses less than one clock tick."""
     total_ns = 0
     for thread in os.listdir(f"/proc/{pid}/task"):
         with open(f"/proc/{pid}/task/{thread}/schedstat", encoding="ascii") as file:
@@ -183,7 +184,7 @@ def measure_idle(table, _rounds):
         first = agents.first_node("n1")
         nodes = [first, *(agents.join(f"n{number}", first) for number in range(2, IDLE_NODE_COUNT + 1))]
         pids = [pid for node in nodes for pid in (node.runner, node.network_process())]
-        time.sleep(IDLE_SECONDS)  # each says once more how right its clock is
+        time.sleep(IDLE_SECONDS)  # wait for each node's last clock-quality update
         used_s = sum(map(running_seconds_of, pids))
         time.sleep(IDLE_SECONDS)
         used_s = sum(map(running_seconds_of, pids)) - used_s

@@ -1,5 +1,7 @@
-"""A second opinion on cron expressions of the whole dialect, L, W, # and H included: read by its own rules
-and tried day by day, so slow and simple that it is easy to believe. Shares nothing with node/core/trigger."""
+"""A brute-force reference implementation of cron expressions, including L, W, # and H.
+
+It has its own parser and tests every day in turn, so it is slow but easy to verify. It shares no code with
+node/core/trigger."""
 import calendar
 import datetime
 import hashlib
@@ -24,14 +26,14 @@ NTH = re.compile(r"%s#([1-5])" % VALUE)
 
 
 def spread(job, field, choices):
-    """Which of so many values H is: BLAKE2b of tag, name and field, the first eight bytes as a number."""
+    """Returns the index that H selects: the first eight bytes of BLAKE2b(tag, job, field), modulo `choices`."""
     name = job.encode()
     text = b"katydid-spread-1\0" + len(name).to_bytes(8, "little") + name + field.to_bytes(8, "little")
     return int.from_bytes(hashlib.blake2b(text, digest_size=32).digest()[:8], "little") % choices
 
 
 def around(field, first, last):
-    """first ... last, over the end of the field and on from its beginning if need be."""
+    """Returns the values from `first` to `last`, wrapping around at the end of the field."""
     values, value = [first], first
     while value != last and len(values) <= HIGHS[field] - LOWS[field]:
         value = LOWS[field] if value == HIGHS[field] else value + 1
@@ -45,8 +47,8 @@ class Brute:
         self.parts = parts if len(parts) == 6 else ["0"] + parts
         self.job = job
         self.values = [set() for _ in range(6)]
-        self.day_rules = []  # (year, month) -> day, or None
-        self.weekday_rules = []  # days of the month that are this weekday -> some of them
+        self.day_rules = []  # functions from (year, month) to a day, or None
+        self.weekday_rules = []  # functions that select among a weekday's dates in a month
         self.stepped_spread = False
         for field, part in enumerate(self.parts):
             for item in part.split(","):
@@ -104,14 +106,14 @@ class Brute:
         if found[2]:
             values = self.span(field, first, self.number(field, found[2]))
         elif found[3] and field == 5:
-            values = [value % 7 for value in range(first % 7, 8)]  # 7 is one more name of Sunday
+            values = [value % 7 for value in range(first % 7, 8)]  # 7 also means Sunday
         else:
             values = [value for value in everything if value >= first] if found[3] else [first % 7 if field == 5
                                                                                          else first]
         self.values[field].update(values[::step])
 
     def days_of(self, year, month):
-        """The days of this month that fit, the month itself left aside."""
+        """Returns the matching days of the given month, ignoring the month field."""
         length = calendar.monthrange(year, month)[1]
         month_days = [datetime.date(year, month, day) for day in range(1, length + 1)]
         left = {day for day in self.values[3] if day <= length}
@@ -130,11 +132,11 @@ class Brute:
         return min((date.day for date in month_days if date.isoweekday() <= 5), key=lambda day: abs(day - wanted))
 
     def never_fires(self):
-        """28 years have every kind of year there is."""
+        """Returns True if no date matches. A 28-year cycle contains every possible calendar year."""
         return not any(self.days_of(year, month) for year in range(2000, 2028) for month in self.values[4])
 
     def walk(self, start_s):
-        """Fitting local times after start_s, for ever unless there are none."""
+        """Yields the matching local times after start_s, without end unless there are none."""
         seconds = sorted(hour * 3600 + minute * 60 + second for hour in self.values[2]
                          for minute in self.values[1] for second in self.values[0])
         date = datetime.date.fromordinal(EPOCH + start_s // DAY)

@@ -1,12 +1,12 @@
-// calendar_oracle.c - answers questions about due times and zones, one line each, for tools/check-calendar.
+// calendar_oracle.c - answers queries about due times and time zones for tools/check-calendar, one line each.
 //
-//   cron ZONE GAP OVERLAP AFTER_MS COUNT EXPRESSION   the due times after AFTER_MS, or "refused: why"
-//   offset ZONE FIRST_S STEP_S COUNT                  offset, dst and name at COUNT instants
+//   cron ZONE GAP OVERLAP AFTER_MS COUNT EXPRESSION   the due times after AFTER_MS, or "refused: REASON"
+//   offset ZONE FIRST_S STEP_S COUNT                  offset, DST flag and name at COUNT instants
 //   local ZONE FIRST_S STEP_S COUNT                   kind and both candidates of COUNT local times
 //
-// The job whose name H spreads by is main/oracle. GAP is run-after or skip, OVERLAP once or twice. Equal
-// neighbours of the last two are written once, with how many there are in front; candidates are written as
-// distances from the local time.
+// H is hashed with the job name main/oracle. GAP is run-after or skip; OVERLAP is once or twice. Replies to
+// `offset` and `local` are run-length encoded, count first. Candidates are printed as offsets from the local
+// time.
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -21,23 +21,23 @@ enum {
     ANSWER_SIZE = 80,
 };
 
-// The zone asked about last; questions come in blocks of one zone.
-struct kept {
+// Cache of the most recently used zone. Queries arrive grouped by zone.
+struct cache {
     char name[64];
     struct zone *zone;
 };
 
-static const struct zone *zone_of(struct kept *kept, const char *name)
+static const struct zone *zone_of(struct cache *cache, const char *name)
 {
-    if (strcmp(kept->name, name) != 0) {
-        zone_free(kept->zone);
-        kept->zone = support_zone(name);
-        (void)snprintf(kept->name, sizeof kept->name, "%s", name);
+    if (strcmp(cache->name, name) != 0) {
+        zone_free(cache->zone);
+        cache->zone = support_zone(name);
+        (void)snprintf(cache->name, sizeof cache->name, "%s", name);
     }
-    return kept->zone;
+    return cache->zone;
 }
 
-static void answer_cron(struct kept *kept, const char *line)
+static void answer_cron(struct cache *cache, const char *line)
 {
     char zone_name[64], gap[16], overlap[16];
     long long after_ms;
@@ -49,7 +49,7 @@ static void answer_cron(struct kept *kept, const char *line)
     }
     struct cron cron;
     struct trigger_error error;
-    const struct zone *zone = zone_of(kept, zone_name);
+    const struct zone *zone = zone_of(cache, zone_name);
     struct trigger_rules rules = {strcmp(gap, "skip") == 0, strcmp(overlap, "twice") == 0};
     if (!zone || !cron_parse(line + expression, "main/oracle", &cron, &error)) {
         printf("refused: %s\n", zone ? error.text : "no such zone");
@@ -75,7 +75,7 @@ static void write_local(const struct zone *zone, int64_t local_s, char *out)
                    (long long)(local_s - local.second_s));
 }
 
-static void answer_series(struct kept *kept, const char *line)
+static void answer_series(struct cache *cache, const char *line)
 {
     char what[16], zone_name[64], answer[ANSWER_SIZE], last[ANSWER_SIZE] = "";
     long long first_s, step_s, count, same = 0;
@@ -83,7 +83,7 @@ static void answer_series(struct kept *kept, const char *line)
         puts("what?");
         return;
     }
-    const struct zone *zone = zone_of(kept, zone_name);
+    const struct zone *zone = zone_of(cache, zone_name);
     for (long long i = 0; zone && i < count; i++) {
         if (strcmp(what, "local") == 0)
             write_local(zone, first_s + i * step_s, answer);
@@ -102,14 +102,14 @@ static void answer_series(struct kept *kept, const char *line)
 int main(void)
 {
     static char line[LINE_SIZE];
-    struct kept kept = {0};
+    struct cache cache = {0};
     while (fgets(line, sizeof line, stdin)) {
         line[strcspn(line, "\n")] = 0;
         if (strncmp(line, "cron ", 5) == 0)
-            answer_cron(&kept, line);
+            answer_cron(&cache, line);
         else
-            answer_series(&kept, line);
+            answer_series(&cache, line);
     }
-    zone_free(kept.zone);
+    zone_free(cache.zone);
     return 0;
 }

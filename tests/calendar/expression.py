@@ -1,9 +1,8 @@
-"""Random cron expressions, and what croniter says of them.
+"""Generates random cron expressions and computes their expected due times with croniter.
 
-croniter differs from us on purpose or by mistake in what DIFFERENCES lists. Each has a way round: croniter is
-asked a question, or several, whose answers together are ours. What it does not know at all, W, L-3 and H, is
-judged by brute.py alone.
-"""
+DIFFERENCES lists where croniter behaves differently, by design or by mistake. Each case is worked around by
+translating the expression into one or more croniter queries. W, L-3 and H, which croniter lacks, are checked
+only against brute.py."""
 import heapq
 import random
 
@@ -11,27 +10,27 @@ from croniter import croniter, CroniterBadDateError
 
 from brute import Brute
 
-# name: why, the expression for us, the same for croniter, after which instant, due when ("": refused)
+# Maps a name to (explanation, our expression, croniter's expression, start date, expected due time or "" if rejected).
 DIFFERENCES = {
-    "starred step": ("*/2 in a day field keeps Vixie's rule of both days (crontab(5)); croniter takes either",
+    "starred step": ("*/2 in a day field keeps Vixie's rule of both days (crontab(5)); croniter matches either",
                      "0 0 */2 * FRI", "0 0 */2 * FRI", "2026-01-01", "2026-01-09"),
-    "all days": ("1-31 beside a weekday is a restriction like any other; croniter takes it for *",
+    "all days": ("1-31 beside a weekday is a restriction like any other; croniter treats it as *",
                  "0 0 1-31 * FRI", "0 0 1-31 * FRI", "2026-01-02", "2026-01-03"),
-    "empty day": ("a day that never comes beside a weekday leaves the weekday; croniter finds nothing",
+    "empty day": ("an impossible day combined with a weekday still matches the weekday; croniter finds nothing",
                   "0 0 30 2 MON", "0 0 30 2 MON", "2026-02-02", "2026-02-09"),
-    "after February": ("1,31 is due on 1 March; croniter counts to 31 February and lands behind it",
+    "after February": ("1,31 is due on 1 March; croniter counts to 31 February and overshoots",
                        "0 0 1,31 * *", "0 0 1,31 * *", "2026-02-02", "2026-03-01"),
     "seventh day": ("7 is Sunday in six fields as in five; croniter forgets it there",
                     "0 0 0 * * 7", "0 0 * * 7 0", "2026-01-01", "2026-01-04"),
-    "wrap": ("FRI-MON and 22-2 run around the end; croniter refuses them",
+    "wrap": ("FRI-MON and 22-2 wrap around; croniter rejects them",
              "0 0 * * FRI-MON", "0 0 * * FRI-MON", "2026-01-05", "2026-01-09"),
-    "question mark": ("? is * in the day fields; croniter does not know it",
+    "question mark": ("? is * in the day fields; croniter does not support it",
                       "0 0 ? * *", "0 0 ? * *", "2026-01-01", "2026-01-02"),
-    "long step": ("a step longer than its field is refused; croniter takes it for the first value",
+    "long step": ("a step longer than its field is refused; croniter treats it as the first value",
                   "*/61 * * * *", "*/61 * * * *", "2026-01-01", ""),
     "last weekday": ("the last Friday is written 5L or FRIL, as in Quartz; croniter writes L5",
                      "0 0 * * 5L", "0 0 * * 5L", "2026-01-01", "2026-01-30"),
-    "counted or day": ("13 beside MON#2 is either, as 13 beside MON is; croniter takes MON#2 alone",
+    "counted or day": ("13 with MON#2 matches either, like 13 with MON; croniter uses only MON#2",
                        "0 0 13 * MON#2", "0 0 13 * MON#2", "2026-01-12", "2026-01-13"),
     "counted and plain": ("MON#2,FRI is a list like any other; croniter refuses to mix them",
                           "0 0 * * MON#2,FRI", "0 0 * * MON#2,FRI", "2026-01-09", "2026-01-12"),
@@ -39,7 +38,7 @@ DIFFERENCES = {
 
 JOB = "main/oracle"
 
-# name, low, high, highest that may be written, names
+# Each field is (name, lowest value, highest value, highest accepted value, value names).
 FIELDS = [
     ("second", 0, 59, 59, []),
     ("minute", 0, 59, 59, []),
@@ -55,7 +54,7 @@ WHOLE = {"day": {"last": 8, "before_last": 8, "workday": 12, "last_workday": 8},
 
 
 class Item:
-    """One item of a field: as we are asked, and as croniter is, if it can be."""
+    """One list item of a cron field, in our syntax and, where possible, in croniter's."""
 
     def __init__(self, rng, field, whole):
         self.field = field
@@ -162,7 +161,7 @@ class Expression:
         return self.brute.never_fires()
 
     def reference(self, start_s):
-        """The due times after an instant, by whoever can tell."""
+        """Yields the expected due times after start_s, from brute.py or croniter."""
         return self.brute.walk(start_s) if self.whole else self.by_croniter(start_s)
 
     def by_croniter(self, start_s):
@@ -174,7 +173,8 @@ class Expression:
         return merge(*(self.walk(day, weekday, start_s) for day, weekday in parts))
 
     def day_parts(self):
-        """Days up to the 28th apart from later ones, those that never come left out."""
+        """Splits the day field for croniter: days up to the 28th go apart from later ones, and impossible days are
+        dropped."""
         if any(item.theirs == "*" for item in self.items[3]):
             return ["*"]
         days = sorted(self.brute.values[3])
@@ -206,14 +206,14 @@ class Expression:
             while True:
                 yield int(iterator.get_next(float))
         except (CroniterBadDateError, ValueError):
-            return  # there is none in its reach, or it looked beyond the year 9999
+            return  # croniter found no date within its search limit or before the year 9999
 
     def side(self, index):
         return ",".join(item.theirs for item in self.items[index])
 
 
 def merge(*series):
-    """Each value once, in order."""
+    """Merges sorted sequences, dropping duplicates."""
     last = None
     for value in heapq.merge(*series):
         if value != last:

@@ -1,5 +1,5 @@
-// is_due.h - is an instant a due time of a bare calendar? Where that is simple, worked out without the
-// function that is tested.
+// is_due.h - test helpers that check whether an instant is a due time of a calendar trigger. Where possible,
+// they do not use the function under test.
 #ifndef TESTS_CALENDAR_IS_DUE_H
 #define TESTS_CALENDAR_IS_DUE_H
 

@@ -1,6 +1,6 @@
-# check_format.py - C code looks the way .clang-format says, so that no review has to speak of it.
+# check_format.py - checks that all C code is formatted according to .clang-format.
 #
-# Releases of clang-format differ in details; ours is Debian 12's. Another one: skipped, said aloud.
+# clang-format versions differ in details. The check is skipped, with a message, unless the version is Debian 12's.
 import os
 import subprocess
 import sys
@@ -27,11 +27,11 @@ def self_test():
 
 if __name__ == "__main__":
     try:
-        said = subprocess.run(["clang-format", "--version"], capture_output=True, text=True).stdout
+        version_text = subprocess.run(["clang-format", "--version"], capture_output=True, text=True).stdout
     except FileNotFoundError:
-        said = "none"
-    if RELEASE not in said:
-        print(f"format: needs clang-format {RELEASE}x, found: {said.strip()}; nothing was checked")
+        version_text = "none"
+    if RELEASE not in version_text:
+        print(f"format: needs clang-format {RELEASE}x, found: {version_text.strip()}; nothing was checked")
         sys.exit(77)
     self_test()
     files = tree.files(".c", ".h")

@@ -1,4 +1,4 @@
-# check_headers.py - a header begins by saying what it is for, and is guarded by the name of its path.
+# check_headers.py - checks that each header starts with a description and has an include guard named after its path.
 import os
 import re
 
@@ -8,10 +8,10 @@ import tree
 def breaches_of(path, lines):
     name = os.path.basename(path)
     if not lines or not re.match(rf"// {re.escape(name)} - \S", lines[0]):
-        yield f"{path}:1: the first line is '// {name} - what it is for'"
+        yield f"{path}:1: the first line must be '// {name} - description'"
     guard = re.sub(r"[^A-Za-z0-9]", "_", path).upper()
     if f"#ifndef {guard}" not in lines:
-        yield f"{path}: the guard is {guard}"
+        yield f"{path}: the include guard must be {guard}"
 
 
 def main():

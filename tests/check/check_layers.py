@@ -1,10 +1,11 @@
-# check_layers.py - includes point down, are written from the root, and generated code stays in its codec.
+# check_layers.py - checks that includes respect the layers, are relative to the root, and that only codecs include
+# generated code.
 import os
 import re
 
 import tree
 
-# What a layer may include, the most particular folder first. Files elsewhere (tests) may include anything.
+# The directories that each layer may include from; the first match applies. Other files (tests) may include anything.
 LAYERS = [
     ("proto/", ("proto/",)),
     ("crdt/", ("crdt/", "proto/")),
@@ -24,7 +25,7 @@ def allowed_for(path):
 
 
 def breaches_of(path, lines, generated):
-    """What is wrong with the includes of one file; notes in `generated` who includes which *.pb-c.h."""
+    """Yields the include violations of one file. Records in `generated` which files include each *.pb-c.h."""
     for number, line in enumerate(lines, 1):
         match = INCLUDE.match(line)
         if not match:
@@ -34,11 +35,11 @@ def breaches_of(path, lines, generated):
         if header.endswith(".pb-c.h"):
             generated.setdefault(header, []).append(path)
             if not path.startswith("proto/") or not path.endswith(".c"):
-                yield f"{where}: generated code is for a codec in proto/ only"
+                yield f"{where}: only a codec in proto/ may include generated code"
         elif not os.path.exists(os.path.join(tree.ROOT, header)):
-            yield f"{where}: includes are written from the root of the tree"
+            yield f"{where}: include paths must be relative to the root of the tree"
         elif not header.startswith(allowed_for(path)):
-            yield f"{where}: this layer may not know that one"
+            yield f"{where}: this layer may not include from that layer"
 
 
 def self_test():
@@ -60,7 +61,7 @@ def main():
     breaches = [breach for path in paths for breach in breaches_of(path, tree.lines_of(path), generated)]
     for header, users in sorted(generated.items()):
         if len(users) > 1:
-            breaches.append(f"{header}: included by {', '.join(users)}; one codec is enough")
+            breaches.append(f"{header}: included by {', '.join(users)}; only one codec may include it")
     tree.end("layers", breaches, len(paths))
 
 

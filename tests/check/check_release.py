@@ -1,10 +1,10 @@
-# check_release.py - what users run has none of the hooks that tests use, and the same clean core.
+# check_release.py - checks that the release binary has no test hooks and that its core passes check_symbols.py.
 #
 #   KATYDID_RELEASE=RELEASE_BUILD_DIR check_release.py TESTING_BUILD_DIR
 #
-# tools/test builds the release and says where; without that there is nothing to judge.
-# A hook is asked for by an environment variable, so each KATYDID_ name in the release binary must be one
-# that users and jobs know. That the testing binary has others shows that this can fail.
+# tools/test builds the release and sets KATYDID_RELEASE; without it, the check is skipped. Test hooks are enabled by
+# environment variables, so every KATYDID_ name in the release binary must be a known public one. The testing binary
+# must contain others, which proves that the check can fail.
 import os
 import re
 import subprocess
@@ -15,21 +15,22 @@ import tree
 
 SKIP = 77
 KNOWN = {
-    "KATYDID_DIR", "KATYDID_KEYS", "KATYDID_PASSPHRASE",  # asked of the person
-    "KATYDID_JOB", "KATYDID_RUN", "KATYDID_DUE", "KATYDID_ATTEMPT", "KATYDID_NODE", "KATYDID_FENCE",  # told to jobs
+    "KATYDID_DIR", "KATYDID_KEYS", "KATYDID_PASSPHRASE",  # set by the user
+    "KATYDID_JOB", "KATYDID_RUN", "KATYDID_DUE", "KATYDID_ATTEMPT", "KATYDID_NODE", "KATYDID_FENCE",  # set for jobs
     "KATYDID_CAUSE", "KATYDID_BOOT", "KATYDID_EVENT", "KATYDID_EVENT_DATA", "KATYDID_EVENT_FROM", "KATYDID_FILE",
     "KATYDID_FILE_CHANGE", "KATYDID_FILE_MORE", "KATYDID_TRIGGER", "KATYDID_MEMBER", "KATYDID_MEMBER_CHANGE", "KATYDID_UPSTREAM_DUE", "KATYDID_UPSTREAM_JOB",
     "KATYDID_UPSTREAM_OUTCOME", "KATYDID_UPSTREAM_RUNS", "KATYDID_SHARD", "KATYDID_SHARDS",
-    "KATYDID_NEWS", "KATYDID_NEWS_KIND", "KATYDID_NEWS_SUBJECT", "KATYDID_PROGRAM",  # told to channels
+    "KATYDID_NEWS", "KATYDID_NEWS_KIND", "KATYDID_NEWS_SUBJECT", "KATYDID_PROGRAM",  # set for alert channels
     "KATYDID_OPTIONS",  # read by the service, not by the program
-    "KATYDID_BEQUEST",  # from a runner to the program that it becomes
+    "KATYDID_BEQUEST",  # passed to the new binary in a hot upgrade
     "KATYDID_EVENT", "KATYDID_",
 }
 
 
 def names_in(binary):
     with open(binary, "rb") as file:
-        return set(re.findall(r"KATYDID_(?!_)[A-Z_]*", file.read().decode("latin-1")))  # with two: protobuf-c's
+        # Two underscores mark protobuf-c names
+        return set(re.findall(r"KATYDID_(?!_)[A-Z_]*", file.read().decode("latin-1")))
 
 
 def main():

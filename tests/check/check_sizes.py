@@ -1,7 +1,6 @@
-# check_sizes.py - rooms stay small: files, functions and parameter lists that one can hold in mind.
+# check_sizes.py - enforces size limits on files, functions and parameter lists.
 #
-# Functions are found by the layout clang-format gives them: the opening and the closing brace of a
-# function stand alone in the first column, and nothing else's do.
+# Functions are recognized by their clang-format layout: only a function's braces stand alone in the first column.
 import re
 
 import tree
@@ -12,7 +11,7 @@ PARAMETERS_MAX = 5
 
 
 def functions_of(lines):
-    """(line number, signature, lines) of every function definition."""
+    """Yields (line number, signature, length in lines) for every function definition."""
     opened = None
     for number, line in enumerate(lines, 1):
         if line == "{":
@@ -30,7 +29,7 @@ def signature_above(lines, opened):
 
 
 def parameters_in(signature):
-    """How many parameters stand between the first bracket and its partner."""
+    """Returns the number of parameters in a function signature."""
     depth, commas, text = 0, 0, ""
     for char in signature[signature.find("("):]:
         depth += {"(": 1, ")": -1}.get(char, 0)
@@ -43,7 +42,7 @@ def parameters_in(signature):
 
 def breaches_of(path, lines):
     if len(lines) > FILE_LINES_MAX:
-        yield f"{path}: {len(lines)} lines, at most {FILE_LINES_MAX}: divide it by ideas"
+        yield f"{path}: {len(lines)} lines, at most {FILE_LINES_MAX}: split it by topic"
     if not path.endswith((".c", ".h")):
         return
     for number, signature, length in functions_of(lines):
@@ -72,7 +71,7 @@ def main():
         lines = tree.lines_of(path)
         breaches += breaches_of(path, lines)
         if FILE_LINES_WARN < len(lines) <= FILE_LINES_MAX:
-            print(f"{path}: {len(lines)} lines; rooms of more than {FILE_LINES_WARN} are getting large")
+            print(f"{path}: {len(lines)} lines; consider splitting files of more than {FILE_LINES_WARN}")
     tree.end("sizes", breaches, len(paths))
 
 

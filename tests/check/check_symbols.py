@@ -1,10 +1,11 @@
-# check_symbols.py - what the four lower layers ask of the world, judged by an allow list.
+# check_symbols.py - checks the external symbols of the four lower layers against an allow list, to keep them free of
+# I/O.
 #
 #   check_symbols.py BUILD_DIR C_COMPILER
 #
-# nm lists the undefined symbols of each layer's library. What a layer at or below it defines is fine, so is
-# what works on memory alone. A clock, a socket, a file, entropy, the environment: each is a name not listed
-# here, and fails. The check first proves on a planted time(NULL) that it can.
+# nm lists the undefined symbols of each layer's library. Symbols from the same or a lower layer are allowed, as are
+# functions that only touch memory. Anything else (clocks, sockets, files, entropy, the environment) fails. A self-test
+# first confirms that a planted time(NULL) is detected.
 import os
 import re
 import subprocess
@@ -13,7 +14,7 @@ import tempfile
 
 import tree
 
-# A layer and the libraries it may lean on.
+# Maps each layer to the libraries that it may depend on.
 LAYERS = {
     "proto": ("proto", "proto_generated"),
     "gossip": ("gossip", "proto", "proto_generated"),
@@ -26,9 +27,9 @@ ALLOWED = re.compile("|".join((
     r"(m|c|re)alloc|free|abort|__assert_fail|__stack_chk_fail",
     r"v?snprintf|__v?snprintf_chk|qsort|bsearch",
     r"protobuf_c_\w+",
-    r"crypto_(?!\w*(_keypair|_keygen)$)\w+", "crypto_sign_seed_keypair", # from a seed that is an argument
+    r"crypto_(?!\w*(_keypair|_keygen)$)\w+", "crypto_sign_seed_keypair",  # deterministic: the seed is an argument
     r"sodium_(memzero|memcmp|is_zero|increment|add|sub|compare|bin2hex|hex2bin|bin2base64|pad|unpad)",
-    r"__(popcount|clz|ctz|udiv|umod|div|mod|mul|mulo)[dt]i[234]", # arithmetic of the compiler
+    r"__(popcount|clz|ctz|udiv|umod|div|mod|mul|mulo)[dt]i[234]",  # compiler runtime arithmetic
     r"_GLOBAL_OFFSET_TABLE_|__(asan|ubsan|sanitizer|gcov|llvm)_\w+",
 )))
 OUTSIDE_OF_SODIUM = re.compile(r"crypto_\w*random\w*|crypto_secretstream\w*_init_push|crypto_box_seal|crypto_pwhash_str")
@@ -39,7 +40,7 @@ def nm(library, *options):
 
 
 def undefined(library):
-    """(object file, symbol) of everything the library needs from elsewhere, itself included."""
+    """Returns (object file, symbol) for every undefined symbol, including those defined elsewhere in the library."""
     member, found = "", []
     for line in nm(library, "-u"):
         if line.endswith(":"):
@@ -80,7 +81,7 @@ def self_test(compiler):
 
 
 def breaches_in(build):
-    """All that the layers built in this folder ask for in vain, and how many symbols were looked at."""
+    """Returns the forbidden symbol uses in a build directory, and the number of symbols checked."""
     libraries = {name: os.path.join(build, f"lib{name}.a") for layer in LAYERS.values() for name in layer}
     definitions = {name: defined(path) for name, path in libraries.items()}
     breaches, checked = [], 0

@@ -26,7 +26,7 @@ int planted(char *p, const char *a, const char *b)
 
 
 def findings_in(path, flags):
-    # Compiler warnings are the job of check_clang.py, and the sanitizers' flags change nothing here.
+    # Runs clang-tidy on one file. Drops -W and -f flags: check_clang.py covers warnings, and sanitizers do not matter.
     flags = [flag for flag in flags if not flag.startswith(("-W", "-f"))]
     result = subprocess.run([os.environ.get("CLANG_TIDY", "clang-tidy"), "--quiet",
                              f"--config-file={tree.ROOT}/.clang-tidy", path, "--", *flags, *ANALYZER],

@@ -1,15 +1,15 @@
-# check_words.py - no notes to ourselves left lying about, nothing that is true on one machine only.
+# check_words.py - rejects leftover to-do markers, machine-specific paths and tool attributions.
 import re
 
 import tree
 
-# Put together from pieces, so that this file may be checked too.
+# The patterns are built from pieces, so that this file passes its own check.
 NOTES = "|".join(("TO" + "DO", "FIX" + "ME", "X" * 3, "HA" + "CK"))
 MAKERS = "|".join(("co-auth" + "ored-by", "generated " + "(with|by) (an?|the) ", "language " + "model", "A" + "I"))
 FORBIDDEN = [
     (re.compile(rf"\b({NOTES})\b"), "do it, or file an issue"),
-    (re.compile(r"(?<![\w.*])/(work|root|tmp/wt|home/\w+)(?![\w-])"), "a path of one machine"),
-    (re.compile(rf"(?i)\b({MAKERS})\b"), "our text speaks of katydid alone"),
+    (re.compile(r"(?<![\w.*])/(work|root|tmp/wt|home/\w+)(?![\w-])"), "machine-specific path"),
+    (re.compile(rf"(?i)\b({MAKERS})\b"), "remove this attribution"),
 ]
 TEXT = (".c", ".h", ".py", ".md", ".txt", ".cmake", ".json", ".proto", ".yaml", ".yml", ".sh",
         ".js", ".jsx", ".mjs", ".css", ".html")

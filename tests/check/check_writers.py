@@ -18,16 +18,16 @@ import tree
 # A struct, or one "struct.member", and the files that may write to it. A member's row overrides its struct's row.
 WRITERS = {
     "cursor": ["node/core/job/cursor.c"],
-    "trigger_state": ["node/core/job/jobs.c", "node/core/intake/jobs_follow.c"],
+    "trigger_state": ["node/core/job/jobs.c", "node/core/intake/jobs_update.c"],
     "trigger_drops": ["node/core/trigger/triggers.c", "node/core/trigger/event_trigger.c",
                       "node/core/trigger/dependency_trigger.c"],
-    "job": ["node/core/job/jobs.c", "node/core/intake/jobs_follow.c"],
+    "job": ["node/core/job/jobs.c", "node/core/intake/jobs_update.c"],
     "job.run_count": ["node/core/run/runs.c"],
     "job.has_open_fanout": ["node/core/schedule/whole.c"],
     "job.is_sent_to_runner": ["node/core/schedule/launch.c"],
     "job.stall": ["node/core/schedule/stall.c"],
     "job.streak": ["node/core/schedule/self_pause.c"],
-    "job_spec": ["node/core/intake/jobs_follow.c"],
+    "job_spec": ["node/core/intake/jobs_update.c"],
     "job_events": ["node/core/trigger/triggers.c", "node/core/trigger/dependency_trigger.c"],
     "job_pending_list": ["node/core/job/jobs.c", "node/core/schedule/schedule.c", "node/core/schedule/stall.c"],
     "known": ["node/core/ledger/known.c"],
@@ -58,7 +58,7 @@ def restrict(match, path):
         members += "\n" * declaration.count("\n")
         for declarator in parts[2].split(","):
             stars, member, rest = DECLARATOR.fullmatch(declarator).groups()
-            is_part = parts[1] in WRITERS and not stars  # restricted by its own row
+            is_part = parts[1] in WRITERS and not stars  # a nested struct is restricted by its own row
             is_writable = is_part or path in WRITERS.get(f"{name}.{member}", WRITERS[name])
             members += f"{declaration[:parts.start(2)].strip()} {stars}{'' if is_writable else 'const '}{member}{rest};"
     return f"struct {name} {{{members}\n}};"

@@ -22,7 +22,7 @@ def last_line(text):
 
 
 def skips_in(output, is_skipped):
-    """The skips in one program's output, each as "case: reason". is_skipped: the whole program was skipped."""
+    """Returns the skips in one program's output as "case: reason". `is_skipped` means the whole program was skipped."""
     skips = [f"{case}: {last_line(text)}" for case, text in CMOCKA_SKIP.findall(output)]
     skips += PYTHON_SKIP.findall(output)
     return skips or ([last_line(output)] if is_skipped else [])

@@ -1,4 +1,4 @@
-# tree.py - the files of the tree, as the checks see them.
+# tree.py - lists and reads the project's source files for the checks.
 import os
 import sys
 
@@ -7,7 +7,7 @@ SKIPPED_FOLDERS = {".git", ".cache", "build", "out", "corpus", "__pycache__"}
 
 
 def files(*suffixes):
-    """Paths from the root of all files we wrote, so no pictures, in order; with suffixes: only those that end so."""
+    """Returns the sorted paths of all source files, relative to the root and optionally filtered by suffix."""
     found = []
     for folder, folders, names in os.walk(ROOT):
         folders[:] = [name for name in folders if name not in SKIPPED_FOLDERS]
@@ -25,10 +25,10 @@ def lines_of(path):
 
 
 def end(name, breaches, checked):
-    """Says what was found and ends the program: 1 if anything was."""
+    """Prints the violations and exits, with status 1 if there were any."""
     for breach in breaches:
         print(breach)
-    print(f"{name}: {checked} checked, {len(breaches)} breaches")
+    print(f"{name}: {checked} checked, {len(breaches)} violations")
     if checked == 0:
-        print(f"{name}: nothing was checked, so nothing is proven")
+        print(f"{name}: found nothing to check")
     sys.exit(1 if breaches or checked == 0 else 0)

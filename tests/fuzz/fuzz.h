@@ -1,7 +1,7 @@
-// fuzz.h - what every fuzz target has: one function that takes an input and must survive it.
+// fuzz.h - the entry point of every fuzz target, which must handle any input without crashing.
 //
-// With the fuzz preset libFuzzer calls it; in the other presets tests/fuzz/replay.c calls it with each
-// file of tests/fuzz/corpus/<target>/ and with deterministic mutations of them, as an ordinary test.
+// With the fuzz preset, libFuzzer calls it. With the other presets, tests/fuzz/replay.c calls it as an
+// ordinary test, with each file in tests/fuzz/corpus/<target>/ and deterministic mutations of those files.
 #ifndef TESTS_FUZZ_FUZZ_H
 #define TESTS_FUZZ_FUZZ_H
 

@@ -1,4 +1,5 @@
-// fuzz_authority.c - bodies of the records of trust; the first byte is the kind.
+// fuzz_authority.c - round-trips the bodies of authority and directory records. The first byte selects the
+// record kind.
 #include "proto/authority.h"
 #include "proto/envelope.h"
 #include "tests/fuzz/fuzz.h"

@@ -1,9 +1,10 @@
-// fuzz_authority_log.c - sequences of authority entries, forks and damage among them, in two orders.
+// fuzz_authority_log.c - checks that the authority log converges in any order of entries, with forks and
+// corruption.
 //
-// Each pair of bytes signs an entry: the first says what it does, the second which entry it follows. All
-// are offered in the order made and in reverse, again and again until nothing fits any more: both logs
-// must come out equal. A pair that begins with 7 damages the entry before it, which must then be refused.
-// What is left over after the last pair is offered as an envelope of its own.
+// Each pair of bytes creates a signed entry: the first byte selects the change and the second the parent
+// entry. The entries are added to one log in order and to another in reverse, repeatedly until no more are
+// accepted. Both logs must end up equal. A pair starting with 7 corrupts the previous entry, which must then
+// be rejected. Any remaining bytes are added as a raw envelope.
 #include "tests/fuzz/fuzz.h"
 #include "tests/fuzz/trust.h"
 
@@ -32,13 +33,13 @@ static struct authority_entry entry_of(uint8_t what)
     case 3:
         return trust_revoke((uint8_t)(2 + what / 8 % 3), what);
     case 4:
-        return trust_revoke(1, what); // the root itself
+        return trust_revoke(1, what); // revokes the root key
     default:
         return entry;
     }
 }
 
-// Returns how many bytes it used.
+// Builds signed entries from the input. Returns the number of bytes consumed.
 static size_t make_entries(const uint8_t *data, size_t size, struct entry *entries, size_t *count)
 {
     size_t used = 0;
@@ -61,7 +62,7 @@ static size_t make_entries(const uint8_t *data, size_t size, struct entry *entri
     return used;
 }
 
-static void offer_all(struct authority_log *log, const struct entry *entries, size_t count, bool is_reversed)
+static void add_all(struct authority_log *log, const struct entry *entries, size_t count, bool is_reversed)
 {
     for (size_t before = SIZE_MAX; before != log->entry_count;) {
         before = log->entry_count;
@@ -75,7 +76,7 @@ static void offer_all(struct authority_log *log, const struct entry *entries, si
     }
 }
 
-static void check(const struct authority_log *log)
+static void check_log(const struct authority_log *log)
 {
     struct authority_log_head head = authority_log_get_head(log);
     assert(head.number == log->chain_count);
@@ -99,8 +100,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     for (int i = 0; i < 2; i++) {
         int outcome = authority_log_init(&logs[i], buffer_view(&genesis), &fleet);
         assert(outcome == 0);
-        offer_all(&logs[i], entries, count, i);
-        check(&logs[i]);
+        add_all(&logs[i], entries, count, i);
+        check_log(&logs[i]);
     }
     struct hash first = authority_log_summary(&logs[0]), second = authority_log_summary(&logs[1]);
     assert(hash_equal(&first, &second));

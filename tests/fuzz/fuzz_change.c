@@ -1,4 +1,5 @@
-// fuzz_change.c - bodies of pauses, deletes, orders and events; the first byte is the kind.
+// fuzz_change.c - round-trips pauses, deletions, run requests and events. The first byte selects the record
+// kind.
 #include "proto/change.h"
 #include "proto/envelope.h"
 #include "tests/fuzz/fuzz.h"

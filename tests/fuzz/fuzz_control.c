@@ -1,5 +1,5 @@
-// fuzz_control.c - any bytes on the control socket: refused, or a message that says the same after another
-// round. The first byte chooses the direction: odd a reply, even a request.
+// fuzz_control.c - checks that any control socket message is either rejected or survives a round trip. An odd
+// first byte selects a reply, an even one a request.
 #include "proto/control.h"
 #include "tests/fuzz/fuzz.h"
 

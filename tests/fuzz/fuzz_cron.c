@@ -1,5 +1,5 @@
-// fuzz_cron.c - any text as a cron expression: refused with a reason, or due times that agree with each
-// other.
+// fuzz_cron.c - checks that any cron expression is either rejected with a reason or yields consistent due
+// times.
 #include <stdlib.h>
 #include <string.h>
 
@@ -20,8 +20,7 @@ static void check_refusal(const struct trigger_error *error, size_t size)
     assert(error->column >= 1 && error->column <= size + 1);
     assert(strlen(error->text) > 0);
     assert(name_is_text(bytes_of_text(error->text), TRIGGER_ERROR_TEXT_SIZE));
-    for (const char *c = error->text; *c;
-         c++) { // nothing a terminal would obey: no control characters, C0 or C1
+    for (const char *c = error->text; *c; c++) { // the text must have no C0 or C1 control characters
         assert((uint8_t)*c >= ' ' && *c != 0x7f);
         assert((uint8_t)c[0] != 0xc2 || (uint8_t)c[1] >= 0xa0);
     }
@@ -40,14 +39,14 @@ static void check_due_times(const struct cron *cron)
     }
 }
 
-// In a zone that jumps. Between two due times there is none, and each tells what the clock did to it; a
-// gap may swallow all there would be.
+// Checks due times across a DST change: no due time lies between two consecutive ones, and each has a
+// printable DST note. There may be no due times at all if they fall into the skipped hour.
 static void check_jumps(const struct cron *cron, struct trigger_rules rules)
 {
     struct zone *zone;
     char text[EXPLAIN_TEXT_SIZE];
     assert(rule_zone_decode(bytes_of_text("CET-1CEST,M3.5.0,M10.5.0/3"), &zone) == 0);
-    int64_t at_ms = 1806105600000, due_ms, local_s; // the day before a jump
+    int64_t at_ms = 1806105600000, due_ms, local_s; // the day before a DST change
     for (int i = 0; i < 4 && cron_next(cron, zone, rules, at_ms, &due_ms); i++, at_ms = due_ms) {
         assert(cron_count(cron, zone, rules, at_ms, due_ms) == 1);
         struct dst_note note = dst_note_of_instant(zone, due_ms / 1000);
@@ -60,7 +59,7 @@ static void check_jumps(const struct cron *cron, struct trigger_rules rules)
     zone_free(zone);
 }
 
-// A shorthand is never an expression too.
+// Checks the shorthand parser. No text may be both a shorthand and a cron expression.
 static void check_shorthand(const char *text, bool is_cron)
 {
     uint64_t period_ms = 0;

@@ -1,5 +1,6 @@
-// fuzz_datagram.c - packets nobody sealed are refused without a trace; and whatever two nodes and the wire
-// between them do, every payload counts at most once and no reply outgrows its question.
+// fuzz_datagram.c - checks datagram encryption. Unauthenticated packets must be rejected without changing
+// state. Whatever two nodes and the network do, each payload is accepted at most once and no reply exceeds
+// its request in size.
 #include "proto/datagram.h"
 #include "tests/fuzz/fuzz.h"
 
@@ -10,7 +11,7 @@ enum { SLOT_COUNT = 32, PAYLOAD_COUNT_MAX = 4096 };
 struct side {
     struct datagram_local local;
     struct datagram_peer peer;
-    uint32_t lives;
+    uint32_t session_count;
 };
 
 struct world {
@@ -18,13 +19,13 @@ struct world {
     struct {
         struct buffer packet;
         int to;
-        bool touched; // no longer as it was sealed
+        bool touched; // modified after encryption
     } slots[SLOT_COUNT];
     uint32_t draws, sent;
     bool seen[PAYLOAD_COUNT_MAX];
 };
 
-// It is made when it is first needed; a packet that is refused changes nothing else.
+// Derives the lazily created shared secret up front, so that a rejected packet changes no peer state.
 static void make_secret(struct side *side)
 {
     uint8_t key[DATAGRAM_KEY_SIZE];
@@ -39,8 +40,8 @@ static void start(struct world *world, int number)
     struct node_id other_id = {.b = {(uint8_t)(1 - number)}};
     struct public_key other_key = dh_public_of(&other);
     options.secret.b[1] = (uint8_t)(1 + number);
-    side->lives++;
-    memcpy(options.session.b, &side->lives, sizeof side->lives);
+    side->session_count++;
+    memcpy(options.session.b, &side->session_count, sizeof side->session_count);
     datagram_local_init(&side->local, &options);
     bool added = datagram_local_add(&side->local, &side->peer, &other_id, &other_key);
     assert(added);
@@ -69,7 +70,7 @@ static void put(struct world *world, size_t slot, struct buffer packet, int to)
     world->slots[slot].touched = false;
 }
 
-static void ask(struct world *world, int number, size_t slot)
+static void send_question(struct world *world, int number, size_t slot)
 {
     struct buffer packet = {0};
     struct datagram_nonce nonce = draw_nonce(world);
@@ -90,7 +91,7 @@ static void send(struct world *world, int number, size_t slot)
     }
 }
 
-static void take(struct world *world, int number, size_t slot)
+static void receive(struct world *world, int number, size_t slot)
 {
     struct side *side = &world->sides[number];
     struct bytes packet = buffer_view(&world->slots[slot].packet);
@@ -120,7 +121,7 @@ static void take(struct world *world, int number, size_t slot)
     buffer_deinit(&out);
 }
 
-static void disturb(struct world *world, int number, uint8_t how)
+static void inject_fault(struct world *world, int number, uint8_t how)
 {
     struct side *side = &world->sides[number];
     struct datagram_session session = {0};
@@ -128,8 +129,8 @@ static void disturb(struct world *world, int number, uint8_t how)
         stop(side);
         start(world, number);
     } else if (how % 4 == 1) {
-        side->lives++;
-        memcpy(session.b, &side->lives, sizeof side->lives);
+        side->session_count++;
+        memcpy(session.b, &side->session_count, sizeof side->session_count);
         datagram_local_renew(&side->local, &session);
     } else if (how % 4 == 2) {
         struct node_id id = side->peer.id;
@@ -139,7 +140,7 @@ static void disturb(struct world *world, int number, uint8_t how)
         assert(added);
         make_secret(side);
     } else {
-        side->peer.answer_number ^= how; // a member that lies
+        side->peer.answer_number ^= how; // simulates a malicious peer
     }
 }
 
@@ -160,20 +161,20 @@ static void run_script(struct world *world, struct reader *reader)
         size_t slot = amount % SLOT_COUNT;
         switch (what >> 1 & 7) {
         case 0:
-            ask(world, number, slot);
+            send_question(world, number, slot);
             break;
         case 1:
         case 2:
             send(world, number, slot);
             break;
         case 3:
-            disturb(world, number, amount);
+            inject_fault(world, number, amount);
             break;
         case 4:
             flip(world, slot, (uint8_t)(what >> 4 | amount));
             break;
         default:
-            take(world, number, slot);
+            receive(world, number, slot);
         }
     }
 }
@@ -192,9 +193,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         struct buffer packet = {0};
         buffer_add(&packet, reader.rest.data, reader.rest.size);
         put(&world, 0, packet, 0);
-        world.slots[0].touched = true; // sealed by nobody
-        take(&world, 0, 0);
-        take(&world, 1, 0);
+        world.slots[0].touched = true; // raw input, not encrypted by either side
+        receive(&world, 0, 0);
+        receive(&world, 1, 0);
     }
     for (size_t i = 0; i < SLOT_COUNT; i++)
         buffer_deinit(&world.slots[i].packet);

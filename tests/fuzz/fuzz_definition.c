@@ -1,4 +1,4 @@
-// fuzz_definition.c - bodies of definitions.
+// fuzz_definition.c - round-trips the bodies of job definitions.
 #include "proto/definition.h"
 #include "tests/fuzz/fuzz.h"
 #include "tests/fuzz/round.h"

@@ -1,4 +1,5 @@
-// fuzz_duration.c - any text as a duration: refused with a reason, or printed as one that means the same.
+// fuzz_duration.c - checks that any duration is either rejected with a reason or survives printing and
+// parsing.
 #include <stdlib.h>
 #include <string.h>
 

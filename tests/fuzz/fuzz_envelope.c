@@ -1,5 +1,5 @@
-// fuzz_envelope.c - any bytes as a signed record: refused, or the header is what the bytes say; forged in any
-// case.
+// fuzz_envelope.c - parses arbitrary bytes as a signed record. If parsing succeeds, the header must match the
+// bytes and signature verification must fail.
 #include "proto/envelope.h"
 #include "tests/fuzz/fuzz.h"
 
@@ -19,7 +19,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     assert(envelope.body.size == size - ENVELOPE_HEADER_SIZE - envelope.proof.size);
     assert(envelope.proof.size == (envelope.version == ENVELOPE_VERSION ? 0 : ENVELOPE_PROOF_SIZE));
     envelope_keypair(seed, &key, &secret);
-    assert(envelope_verify(&envelope, &fleet, &key, &id) != 0); // its signer's id can be guessed, its key not
+    // The fuzzer can guess the signer's id, but not its key
+    assert(envelope_verify(&envelope, &fleet, &key, &id) != 0);
     envelope.signer = node_id_of(&key);
     assert(envelope_verify(&envelope, &fleet, &key, &id) == ENVELOPE_FORGED);
     return 0;

@@ -1,4 +1,4 @@
-// fuzz_frame.c - any bytes on the runner's socket: refused, or a frame that encodes to the same bytes.
+// fuzz_frame.c - checks that any runner frame is either rejected or encodes back to the same bytes.
 #include "proto/frame.h"
 #include "tests/fuzz/fuzz.h"
 

@@ -1,4 +1,5 @@
-// fuzz_instant.c - any text as an instant: refused with a reason, or printed as one that means the same.
+// fuzz_instant.c - checks that any timestamp is either rejected with a reason or survives printing and
+// parsing.
 #include <stdlib.h>
 #include <string.h>
 

@@ -1,4 +1,5 @@
-// fuzz_job_file.c - any bytes as a job file: refused with a place, or jobs whose YAML says the same again.
+// fuzz_job_file.c - checks that any job file is either rejected with an error or survives export to YAML and
+// re-import.
 #include <string.h>
 
 #include "node/cli/job/job_change.h"
@@ -8,7 +9,7 @@
 
 static const struct job_schema_context CONTEXT = {.user = "ops", .user_hint = "", .now_ms = 1795694400000};
 
-static void check_round(const struct definition *definition)
+static void check_round_trip(const struct definition *definition)
 {
     static const char HEAD[] = "katydid: 1\njobs:\n";
     struct job_set again = {0};
@@ -17,7 +18,7 @@ static void check_round(const struct definition *definition)
     buffer_add(&yaml, HEAD, strlen(HEAD));
     job_yaml_print(definition, "a", &yaml);
     bool is_read = job_set_add(&again, buffer_view(&yaml), &CONTEXT, &error);
-    // The export of a file near the limit of size may be larger than a file may be.
+    // The export of a file that is close to the size limit may exceed that limit.
     assert(is_read || yaml.size > LIMIT_JOB_FILE_SIZE_MAX);
     if (is_read) {
         struct definition renamed = again.jobs[0].definition;
@@ -35,7 +36,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct job_file_error error;
     if (job_set_add(&set, bytes_of(data, size), &CONTEXT, &error)) {
         for (size_t i = 0; i < set.job_count; i++)
-            check_round(&set.jobs[i].definition);
+            check_round_trip(&set.jobs[i].definition);
     } else {
         assert(strlen(error.text) < sizeof error.text);
     }

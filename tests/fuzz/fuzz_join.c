@@ -1,6 +1,8 @@
-// fuzz_join.c - any request; and what a joining machine is shown: genuine genesis and authority log, then
-// any bodies of any kind signed by root, operator, inviter or the machine itself. Whatever passes admits
-// this machine's key by an invite for its token, signed by who may.
+// fuzz_join.c - fuzzes join requests and the records that a joining node receives.
+//
+// The records are a valid genesis and authority log, followed by arbitrary bodies signed by the root, an
+// operator, the inviting node or the joining node. If they are accepted, they must admit the joining node's
+// key through an authorized invite for its token.
 #include "node/cli/agent/newcomer.h"
 #include "proto/join.h"
 #include "proto/parcel.h"
@@ -11,7 +13,7 @@
 enum { ROOT, OPERATOR, INVITER, MACHINE, SIGNER_COUNT };
 
 static struct envelope_signer signers[SIGNER_COUNT];
-static struct buffer trust; // a parcel: genesis, entry 1
+static struct buffer trust; // record batch with the genesis and authority entry 1
 static struct token token;
 
 static void sign_first(struct buffer *genesis, struct buffer *entry)
@@ -75,7 +77,8 @@ static void check_request(struct bytes body)
     buffer_deinit(&again);
 }
 
-// {signer u8 | kind u8 | size u16 | body}*; the last admission is the one they name.
+// Signs the records in `script`, {signer u8 | kind u8 | size u16 | body}*. Returns the id of the last
+// admission.
 static struct record_id read_records(struct bytes script, struct buffer *parcel)
 {
     struct record_id admission = {{{0}}};
@@ -95,7 +98,7 @@ static struct record_id read_records(struct bytes script, struct buffer *parcel)
     return admission;
 }
 
-static void check_newcomer(struct bytes script)
+static void check_admission(struct bytes script)
 {
     struct buffer parcel = {0};
     struct newcomer newcomer;
@@ -120,6 +123,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     prepare();
     check_request(bytes_of(data, size));
     if (size <= 16 * 1024)
-        check_newcomer(bytes_of(data, size));
+        check_admission(bytes_of(data, size));
     return 0;
 }

@@ -1,4 +1,5 @@
-// fuzz_ledger.c - bodies of claims, results, verdicts, cursors and log segments; the first byte is the kind.
+// fuzz_ledger.c - round-trips claims, results, skip records, cursors and log segments. The first byte selects
+// the kind.
 #include "proto/envelope.h"
 #include "proto/ledger.h"
 #include "tests/fuzz/fuzz.h"

@@ -1,5 +1,5 @@
-// fuzz_member.c - bodies of alive claims, leaves and suspicions; the first byte is the kind. Kind 0: the
-// rest is the text of an address.
+// fuzz_member.c - round-trips alive, leave and suspicion records. The first byte selects the kind; 0 means
+// that the rest is an address in text form.
 #include <string.h>
 
 #include "proto/envelope.h"

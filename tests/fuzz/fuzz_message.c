@@ -1,4 +1,4 @@
-// fuzz_message.c - messages between nodes, each decoder with the same bytes.
+// fuzz_message.c - passes the same input to the decoder of every peer message.
 #include "proto/message.h"
 #include "proto/permit_list.h"
 
@@ -28,10 +28,10 @@ static void try_queries(struct bytes input)
 static void try_healths(struct bytes input)
 {
     struct arena arena = {0};
-    struct message_healths list;
+    struct message_health_list list;
     struct buffer again = {0};
-    if (message_healths_decode(input, &arena, &list) == 0) {
-        size_t written = message_healths_encode(list.items, list.count, &again);
+    if (message_health_decode(input, &arena, &list) == 0) {
+        size_t written = message_health_encode(list.items, list.count, &again);
         assert(written < list.count || is_prefix(&again, input));
     }
     buffer_deinit(&again);
@@ -50,16 +50,16 @@ static void try_permits(struct bytes input)
     permit_list_deinit(&list);
 }
 
-static void try_tell(struct bytes input)
+static void try_dispatch(struct bytes input)
 {
-    struct message_tell tell, same;
+    struct message_dispatch tell, same;
     struct buffer again = {0};
-    if (message_tell_decode(input, &tell))
+    if (message_dispatch_decode(input, &tell))
         return;
     assert(tell.claim.count == 1 && tell.claim.attempt > 0 && tell.since_ms >= 0);
-    message_tell_encode(&tell, &again);
-    int outcome = message_tell_decode(buffer_view(&again), &same);
-    assert(outcome == 0 && same.word == tell.word && run_id_equal(&same.claim.run, &tell.claim.run));
+    message_dispatch_encode(&tell, &again);
+    int outcome = message_dispatch_decode(buffer_view(&again), &same);
+    assert(outcome == 0 && same.kind == tell.kind && run_id_equal(&same.claim.run, &tell.claim.run));
     buffer_deinit(&again);
 }
 
@@ -68,9 +68,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct bytes input = bytes_of(data, size);
     struct arena arena = {0};
     struct message_list list;
-    struct message_take take;
-    struct message_taken taken;
-    struct message_told told;
+    struct message_takeover take;
+    struct message_promise taken;
+    struct message_reply told;
     struct message_compare compare;
     struct message_compared compared;
     struct message_offer offer;
@@ -79,9 +79,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     size_t count;
     struct buffer again = {0};
     bool is_list = message_list_decode(input, &arena, &list) == 0;
-    bool is_take = message_take_decode(input, &arena, &take) == 0;
+    bool is_take = message_takeover_decode(input, &arena, &take) == 0;
     bool is_ids = message_ids_decode(input, &ids, &count) == 0;
-    bool is_told = message_told_decode(input, &arena, &told) == 0;
+    bool is_told = message_reply_decode(input, &arena, &told) == 0;
     bool is_compare = message_compare_decode(input, &arena, &compare) == 0;
     bool is_compared = message_compared_decode(input, &compared) == 0;
     bool is_offer = message_offer_decode(input, &offer) == 0;
@@ -89,7 +89,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     assert(!is_take || take.count <= MESSAGE_LIST_MAX);
     assert(!is_ids || count * HASH_SIZE + 2 <= size);
     assert(!is_told || (told.live_count <= size && told.envelopes.count <= MESSAGE_LIST_MAX &&
-                        told.story_count <= MESSAGE_LIST_MAX));
+                        told.log_entry_count <= MESSAGE_LIST_MAX));
     assert(!is_compare || compare.count <= LIMIT_COMPARED_JOB_COUNT_MAX);
     assert(!is_compared || compared.count <= LIMIT_COMPARED_JOB_COUNT_MAX);
     assert(!is_offer || (offer.count <= MESSAGE_LIST_MAX && offer.count * HASH_SIZE + 10 <= size));
@@ -98,15 +98,15 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         assert(bytes_equal(buffer_view(&again), input));
         buffer_clear(&again);
     }
-    if (message_taken_decode(input, &arena, &taken) == 0) {
+    if (message_promise_decode(input, &arena, &taken) == 0) {
         assert(taken.count <= MESSAGE_LIST_MAX);
-        size_t written = message_taken_encode(taken.jobs, taken.count, &again);
+        size_t written = message_promise_encode(taken.jobs, taken.count, &again);
         assert(written < taken.count || is_prefix(&again, input));
     }
     try_queries(input);
     try_healths(input);
     try_permits(input);
-    try_tell(input);
+    try_dispatch(input);
     buffer_deinit(&again);
     arena_deinit(&arena);
     return 0;

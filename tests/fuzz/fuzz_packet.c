@@ -1,4 +1,5 @@
-// fuzz_packet.c - any plain text of a datagram: refused, or a packet that encodes to the same bytes.
+// fuzz_packet.c - checks that any decrypted gossip packet is either rejected or encodes back to the same
+// bytes.
 #include "proto/packet.h"
 #include "tests/fuzz/fuzz.h"
 

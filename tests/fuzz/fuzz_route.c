@@ -1,6 +1,6 @@
-// fuzz_route.c - any bytes from who has the token of HTTP, through a real socket: the head, the query and the
-// JSON of the body. Each is refused, or becomes a request that the agent can read. And any reply that can be
-// read becomes JSON: an input that begins with a zero is one.
+// fuzz_route.c - sends arbitrary bytes as an authenticated HTTP request through a real socket, covering the
+// header, query and JSON body. The request must be rejected or become a valid control request. An input
+// starting with a zero byte is a control reply instead, and must produce valid JSON if it decodes.
 #include <jansson.h>
 #include <signal.h>
 #include <sys/socket.h>
@@ -29,7 +29,7 @@ static void serve(struct http *http, struct http_client *client, const struct ht
         return;
     if (route) {
         int outcome = control_request_decode(buffer_view(&call.request), &arena, &read);
-        assert(outcome == 0 && read.kind == route->kind && control_is_for_guests(read.kind));
+        assert(outcome == 0 && read.kind == route->kind && control_is_unprivileged(read.kind));
         route_call_deinit(&call);
     }
     arena_deinit(&arena);
@@ -41,7 +41,7 @@ static struct http *get_server(void)
     static uv_loop_t loop;
     static struct http server = {.admit = admit, .serve = serve};
     struct address address;
-    if (!server.memory) {
+    if (!server.read_buffer) {
         bool is_open =
             !uv_loop_init(&loop) && gate_parse_address("0", &address) && !http_open(&server, &loop, &address);
         assert(is_open && signal(SIGPIPE, SIG_IGN) != SIG_ERR);
@@ -49,7 +49,7 @@ static struct http *get_server(void)
     return &server;
 }
 
-// The client ends with a reset, so that no port lingers.
+// Sends `input` to the server in pieces. The client closes with a reset, so that no port stays in TIME_WAIT.
 static void check_request(struct bytes input)
 {
     struct http *server = get_server();

@@ -1,5 +1,6 @@
-// fuzz_stream.c - any bytes, in any pieces, into each end and state of a stream; and honest frames over a
-// wire that cuts and flips: what comes out is what went in, in order, up to the first flip.
+// fuzz_stream.c - feeds arbitrary bytes, in arbitrary pieces, to both ends of an encrypted stream in every
+// state. Also sends valid frames with fragmentation and bit flips: they must arrive intact and in order up to
+// the first flip.
 #include "proto/stream.h"
 #include "tests/fuzz/fuzz.h"
 
@@ -15,7 +16,7 @@ static void start(struct stream *stream, int side)
     stream_init(stream, &options);
 }
 
-// Frame n from the caller to the listener has the type n and a payload of bytes n.
+// Both ends of a stream. Frame n from the caller has type n, and every byte of its payload is n.
 struct ends {
     struct stream ends[2];
     uint8_t sent, received;
@@ -29,7 +30,7 @@ static void check_frame(struct ends *ends, int side, const struct stream_event *
     ends->received++;
 }
 
-// Reacts as a caller would.
+// Handles all pending events of one end, as a real user of the stream would.
 static void drain(struct ends *ends, int side)
 {
     struct stream_event event;
@@ -53,7 +54,7 @@ static void feed(struct ends *ends, int side, struct bytes bytes)
     assert(ends->ends[side].input.size <= LIMIT_STREAM_FRAME_SIZE_MAX + 64);
 }
 
-// Moves up to `size` bytes of what one end wants to send.
+// Moves up to `size` bytes of one end's pending output to the other end.
 static void deliver(struct ends *ends, int from, size_t size)
 {
     uint8_t piece[256];
@@ -66,7 +67,7 @@ static void deliver(struct ends *ends, int from, size_t size)
     feed(ends, 1 - from, bytes_of(piece, size));
 }
 
-static void meet(struct ends *ends)
+static void handshake(struct ends *ends)
 {
     for (int i = 0; i < 4; i++)
         deliver(ends, i % 2, 256);
@@ -106,7 +107,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     start(&ends.ends[CALLER], CALLER);
     start(&ends.ends[LISTENER], LISTENER);
     if (mode == 2 || mode == 3 || mode == 5)
-        meet(&ends);
+        handshake(&ends);
     if (mode < 4)
         run_raw(&ends, mode % 2, &reader);
     else

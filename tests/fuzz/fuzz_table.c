@@ -1,9 +1,9 @@
-// fuzz_table.c - sequences of records for the table, in two orders, with a revocation among them.
+// fuzz_table.c - checks that the job table converges for any order of records, including a key revocation.
 //
-// Four bytes make a record: what it is, about which job and by whom, its life and version, its stamp. One
-// replica takes them in order and learns of the revocation at its place; the other takes them backwards and
-// knew of it before. Both must come to one digest, before and after pruning, and their fingerprints must be
-// those of their live lists. A first byte of 6 gives the rest of the input as a record's body instead.
+// Four bytes make a record: kind, job and signer, incarnation and version, and stamp. One replica applies the
+// records in order and sees the revocation midway. The other applies them in reverse and has the revocation
+// from the start. Both must reach the same digest, before and after pruning, and their fingerprints must
+// match their live lists. Kind 6 uses the rest of the input as a raw record body.
 #include "crdt/table.h"
 #include "tests/fuzz/fuzz.h"
 #include "tests/fuzz/trust.h"
@@ -19,7 +19,7 @@ struct sequence {
     struct buffer envelopes[RECORD_COUNT_MAX];
     struct record_id ids[RECORD_COUNT_MAX];
     size_t count;
-    size_t revoked_at; // so many records come before the revocation
+    size_t revoked_at; // number of records before the revocation
 };
 
 static struct buffer genesis;
@@ -54,7 +54,7 @@ static void start(void)
     signers[1] = trust_signer(&fleet, BOB);
 }
 
-// An envelope that table_restore takes: it trusts the disk and looks at no signature.
+// Appends an unsigned envelope. table_restore accepts it because records from disk are not verified.
 static void put(struct sequence *sequence, int signer, enum envelope_kind kind, struct bytes body)
 {
     struct buffer *out = &sequence->envelopes[sequence->count];
@@ -130,7 +130,8 @@ static void put_delete(struct sequence *sequence, int signer, const char *name, 
     buffer_deinit(&body);
 }
 
-static void put_order(struct sequence *sequence, int signer, const char *name, uint8_t number, uint8_t stamp)
+static void put_run_request(struct sequence *sequence, int signer, const char *name, uint8_t number,
+                            uint8_t stamp)
 {
     struct order order = {
         .random = {number},
@@ -168,7 +169,7 @@ static void make_sequence(const uint8_t *data, size_t size, struct sequence *seq
             put_delete(sequence, signer, name, number, stamp);
             break;
         case 5:
-            put_order(sequence, signer, name, number, stamp);
+            put_run_request(sequence, signer, name, number, stamp);
             break;
         case 6:
             put(sequence, signer, ENVELOPE_DEFINITION + number % 4, bytes_of(data + 4, size - 4));
@@ -180,7 +181,7 @@ static void make_sequence(const uint8_t *data, size_t size, struct sequence *seq
     }
 }
 
-static void take(struct table *table, const struct authority_log *log, const struct buffer *envelope)
+static void apply(struct table *table, const struct authority_log *log, const struct buffer *envelope)
 {
     int outcome = table_restore(table, log, buffer_view(envelope));
     assert(outcome != TABLE_FORGED && outcome != TABLE_WRONG_KIND);
@@ -197,15 +198,15 @@ static void check_live_list(struct table *table)
         assert(i == 0 || reconcile_item_compare(&view.items[i - 1], &view.items[i]) < 0);
         fingerprint_add(&sum, &view.items[i].id);
     }
-    struct hash expected = fingerprint_hash(&sum), told = table_fingerprint(table);
-    assert(hash_equal(&expected, &told));
+    struct hash expected = fingerprint_hash(&sum), actual = table_fingerprint(table);
+    assert(hash_equal(&expected, &actual));
 }
 
 static bool has_dropped(struct table *table)
 {
     struct reconcile_item dropped;
     bool is_any = false;
-    while (table_take_dropped(table, &dropped))
+    while (table_pop_dropped(table, &dropped))
         is_any = true;
     return is_any;
 }
@@ -226,20 +227,20 @@ static void run(const struct sequence *sequence, struct table tables[2])
             check_live_list(&tables[0]);
         }
         if (i < sequence->count)
-            take(&tables[0], log, &sequence->envelopes[i]);
+            apply(&tables[0], log, &sequence->envelopes[i]);
     }
     for (size_t i = sequence->count; i-- > 0;)
-        take(&tables[1], &after, &sequence->envelopes[i]);
+        apply(&tables[1], &after, &sequence->envelopes[i]);
     for (int i = 0; i < 2; i++)
         check_live_list(&tables[i]);
-    bool is_complete = !has_dropped(&tables[0]); // superseded definitions beyond those that are kept
+    bool is_complete = !has_dropped(&tables[0]); // the table drops superseded definitions beyond a limit
     is_complete = !has_dropped(&tables[1]) && is_complete;
     if (is_complete)
         compare(tables);
     for (int i = 0; i < 2; i++) {
         table_prune(&tables[i], 100LL * 3600000);
         check_live_list(&tables[i]);
-        while (table_take_changed_job(&tables[i]))
+        while (table_pop_changed_job(&tables[i]))
             ;
     }
     if (is_complete)

@@ -1,4 +1,5 @@
-// fuzz_token.c - any text, and any contents under a checksum that holds: refused, or read back the same.
+// fuzz_token.c - checks that any invite token, including arbitrary contents with a valid checksum, is either
+// rejected or survives a round trip.
 #include "proto/token.h"
 #include "tests/fuzz/fuzz.h"
 

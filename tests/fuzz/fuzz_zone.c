@@ -1,4 +1,5 @@
-// fuzz_zone.c - any bytes as a zone file: an outcome, or a zone in which every instant leads back to itself.
+// fuzz_zone.c - checks that any TZif file is either rejected or converts consistently between UTC and local
+// time.
 #include "node/core/calendar/cron.h"
 #include "node/core/calendar/trigger_error.h"
 #include "node/core/calendar/zone.h"
@@ -16,7 +17,7 @@ static void check_instant(const struct zone *zone, int64_t unix_s)
     assert(other.kind != ZONE_GAP || (other.second_s < other.jump_s && other.jump_s <= other.first_s));
 }
 
-// However crowded the table is, a due time is found or denied with bounded work.
+// Checks that the search for a due time terminates, however dense the transition table is.
 static void check_due_time(const struct zone *zone, struct trigger_rules rules)
 {
     struct cron cron;

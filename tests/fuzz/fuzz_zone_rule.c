@@ -1,7 +1,7 @@
-// fuzz_zone_rule.c - any text as the rule of a zone: refused, or a zone in which jobs have due times.
+// fuzz_zone_rule.c - checks that any POSIX TZ rule is either rejected or yields a zone in which jobs have due
+// times.
 //
-// Whatever the rule says, an expression that names times of every day is due again within a few days: the
-// clock cannot jump over all of them.
+// Under any rule, a daily cron expression must be due again within a week: DST cannot skip all of its times.
 #include <string.h>
 
 #include "node/core/calendar/cron.h"
@@ -42,13 +42,13 @@ static void check_due_times(const struct zone *zone, struct trigger_rules rules)
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    const uint8_t *end = size ? memchr(data, '\n', size) : NULL; // where the footer of a file ends
+    const uint8_t *end = size ? memchr(data, '\n', size) : NULL; // a newline ends the footer of a TZif file
     struct bytes text = bytes_of(data, end ? (size_t)(end - data) : size);
     struct zone_rule rule;
     struct zone *zone;
     bool is_rule = zone_rule_parse(text, &rule);
     bool is_zone = rule_zone_decode(text, &zone) == 0;
-    assert(is_zone == (is_rule || text.size == 0)); // no rule says nothing, and that is fine
+    assert(is_zone == (is_rule || text.size == 0)); // an empty rule is valid
     if (!is_zone)
         return 0;
     check_changes(zone);

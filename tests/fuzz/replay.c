@@ -1,5 +1,5 @@
-// replay.c - drives a fuzz target without libFuzzer: every file of a corpus folder, whole, cut short,
-// and with changes drawn from a seed. `fuzz_x CORPUS [SEED [COUNT]]`; the same seed gives the same inputs.
+// replay.c - runs a fuzz target without libFuzzer, on every file of a corpus: complete, truncated, and
+// randomly mutated. Usage: `fuzz_x CORPUS [SEED [COUNT]]`. The same seed gives the same inputs.
 #include "tests/fuzz/fuzz.h"
 
 #include <dirent.h>
@@ -10,7 +10,7 @@
 
 enum {
     INPUT_SIZE_MAX = 1 << 20,
-    MUTATION_COUNT = 2000, // of each file
+    MUTATION_COUNT = 2000, // per file
     CUT_COUNT_MAX = 2000,
     EDIT_COUNT_MAX = 4,
     SPAN_SIZE_MAX = 16,
@@ -20,7 +20,7 @@ struct replay {
     uint64_t random;
     long mutation_count;
     long input_count;
-    uint8_t *original; // INPUT_SIZE_MAX each
+    uint8_t *original; // both buffers hold INPUT_SIZE_MAX bytes
     uint8_t *changed;
 };
 
@@ -32,7 +32,7 @@ static size_t random_below(struct replay *replay, size_t bound)
     return bound ? (size_t)(replay->random >> 16) % bound : 0;
 }
 
-// A copy of exactly `size` bytes, so that the sanitizer sees a read past the end.
+// Runs the target on a copy of exactly `size` bytes, so that the sanitizer catches reads past the end.
 static void run_copy(struct replay *replay, const uint8_t *data, size_t size)
 {
     uint8_t *copy = malloc(size ? size : 1);
@@ -45,7 +45,7 @@ static void run_copy(struct replay *replay, const uint8_t *data, size_t size)
     free(copy);
 }
 
-// One change to replay->changed; returns the new size.
+// Applies one random mutation to replay->changed. Returns the new size.
 static size_t edit(struct replay *replay, size_t size)
 {
     uint8_t *data = replay->changed;
@@ -60,15 +60,15 @@ static size_t edit(struct replay *replay, size_t size)
     case 1:
         data[where] ^= (uint8_t)(1u << random_below(replay, 8));
         return size;
-    case 2: // leave some out
+    case 2: // delete a span
         memmove(data + where, data + where + span, size - where - span);
         return size - span;
-    case 3: // say some twice
+    case 3: // duplicate a span
         if (size + span > INPUT_SIZE_MAX)
             return size;
         memmove(data + where + span, data + where, size - where);
         return size + span;
-    default: // repeat some elsewhere
+    default: // copy a span over another
         memmove(data + where, data + from, span);
         return size;
     }
@@ -111,7 +111,7 @@ int main(int argc, char **argv)
     if (argc > 3)
         replay.mutation_count = strtol(argv[3], NULL, 0);
     printf("seed %llu\n", (unsigned long long)seed);
-    fflush(stdout); // before an input ends the program
+    fflush(stdout); // print the seed before an input can crash the program
     replay.original = malloc(INPUT_SIZE_MAX);
     replay.changed = malloc(INPUT_SIZE_MAX);
     for (int i = 0; i < count; i++) {

@@ -1,5 +1,5 @@
-// round.h - what holds for every codec, as functions made by macros: what is decoded can be encoded, and
-// that says the same after another round; the arena keeps to its ceiling.
+// round.h - macros that generate round-trip checks for codecs: decoding and encoding a second time must give
+// the same bytes, and the arena must stay within its limit.
 #ifndef TESTS_FUZZ_ROUND_H
 #define TESTS_FUZZ_ROUND_H
 
@@ -14,7 +14,8 @@
     arena_deinit(&arena);                                                                                    \
     return is_accepted;
 
-// round_NAME(body): whether NAME_decode takes it, for a struct `type`.
+// Defines round_NAME(body), which round-trips a struct `type` and returns whether NAME_decode accepted
+// `body`.
 #define ROUND(type, name)                                                                                    \
     static bool round_##name(struct bytes body)                                                              \
     {                                                                                                        \
@@ -32,7 +33,7 @@
         ROUND_END                                                                                            \
     }
 
-// The same for lists of a struct `type`.
+// Like ROUND, for lists of struct `type`.
 #define ROUND_LIST(type, name)                                                                               \
     static bool round_##name(struct bytes body)                                                              \
     {                                                                                                        \
@@ -51,8 +52,8 @@
         ROUND_END                                                                                            \
     }
 
-// accepts_NAME(value): whether a record with this content is decoded; from a copy of exactly its size,
-// so that reading past its end shows.
+// Defines accepts_NAME(value), which encodes `value` and returns whether the decoder accepts it. The decoder
+// gets a copy of the exact size, so that the sanitizer catches reads past the end.
 #define ROUND_ACCEPTS(type, name)                                                                            \
     static bool accepts_##name(const struct type *value)                                                     \
     {                                                                                                        \

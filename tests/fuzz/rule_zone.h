@@ -1,4 +1,4 @@
-// rule_zone.h - a time zone that is all rule, made from the text of the rule, for fuzz targets.
+// rule_zone.h - builds a time zone with no transition table from a POSIX TZ rule, for fuzz targets.
 #ifndef TESTS_FUZZ_RULE_ZONE_H
 #define TESTS_FUZZ_RULE_ZONE_H
 
@@ -14,7 +14,7 @@ static inline void rule_zone_add_block(struct buffer *file)
     buffer_add(file, type_and_name, sizeof type_and_name);
 }
 
-// 0, or an enum zone_outcome.
+// Wraps `rule` in a TZif file and decodes it. Returns 0 or an enum zone_outcome.
 static inline int rule_zone_decode(struct bytes rule, struct zone **ret)
 {
     struct buffer file = {0};

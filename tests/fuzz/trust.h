@@ -1,4 +1,4 @@
-// trust.h - keys and envelopes from nothing but small numbers, for fuzz targets that need a fleet.
+// trust.h - deterministic keys and signed records for fuzz targets that need a fleet.
 #ifndef TESTS_FUZZ_TRUST_H
 #define TESTS_FUZZ_TRUST_H
 
@@ -6,7 +6,7 @@
 
 #include <string.h>
 
-// The key pair of seed {number, number, ...}, number < 8; made once, for targets run thousands of times.
+// Returns the signer with the seed {number, number, ...}, for number < 8. Key pairs are cached for speed.
 static inline struct envelope_signer trust_signer(const struct fleet_id *fleet, uint8_t number)
 {
     static struct envelope_signer signers[8];
@@ -22,7 +22,7 @@ static inline struct envelope_signer trust_signer(const struct fleet_id *fleet, 
     return *signer;
 }
 
-// A genesis by the root key of seed 1, appended to `out`; returns the fleet id.
+// Appends a genesis record, signed by the root key (seed 1), to `out`. Returns the fleet id.
 static inline struct fleet_id trust_genesis(struct buffer *out)
 {
     static const struct fleet_id none;

@@ -1,8 +1,9 @@
-# alerts.yml - for `promtool test rules` (test_metrics.py): what takes hours, and when each alert must stay quiet.
+# alerts.yml - input for `promtool test rules` (test_metrics.py): alerts that take hours to fire, and cases that must
+# not fire.
 rule_files: [../../tools/prometheus/katydid.rules.yml]
 evaluation_interval: 5m
 tests:
-  - name: a job that last ended well 49 hours ago fails, and is mended; two nodes tell of it
+  - name: a job that last succeeded 49 hours ago fails and recovers, as reported by two nodes
     interval: 5m
     input_series:
       - {series: 'katydid_job_failing{job="katydid",instance="a",name="backup"}', values: 0x1 1x11 0x2}
@@ -25,7 +26,7 @@ tests:
           - {labels: '{alertname="KatydidJobLongWithoutSuccess",name="backup"}', value: 1}
       - {expr: ALERTS, eval_time: 75m, exp_samples: []}
 
-  - name: one node is away, one only rebooted, one is silent, and one is seen from one side only
+  - name: one node is offline, one rebooted, one is unresponsive, and one is partitioned
     interval: 5m
     input_series:
       - {series: 'katydid_node_up{job="katydid",instance="a",node="away"}', values: 0x6}
@@ -53,7 +54,7 @@ tests:
       - {expr: ALERTS, eval_time: 15m, exp_samples: []}
       - {expr: *firing, eval_time: 30m, exp_samples: [{labels: '{alertname="KatydidUnreachable"}', value: 1}]}
 
-  - name: all is wrong with one node, and nearly so with another
+  - name: one node exceeds every threshold and another stays just within them
     interval: 5m
     input_series:
       - {series: 'katydid_uptime_seconds{job="katydid",node="bad"}', values: 9 8 9 8 9 8 9 8 9 8 9 8 9 8 9}

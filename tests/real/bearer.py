@@ -1,10 +1,10 @@
-# bearer.py - a join token taken apart, so that a test can send its bearer elsewhere (proto/token.h).
+# bearer.py - rewrites the addresses in a join token so that a test can redirect the joining node (proto/token.h).
 import hashlib
 import ipaddress
 import struct
 
 ALPHABET = "0123456789abcdefghjkmnpqrstvwxyz"
-FIXED = 1 + 32 + 8 + 32 + 32 + 32  # version, fleet, authority number, its head, datagram key, seed
+FIXED = 1 + 32 + 8 + 32 + 32 + 32  # version, fleet id, authority log number and head, datagram key, seed
 
 
 def _decode(text):
@@ -19,7 +19,7 @@ def _encode(data):
 
 
 def redirect(text, *addresses):
-    """The same token, but its bearer goes to these (host, port) instead."""
+    """Returns the token with its addresses replaced by the given (host, port) pairs."""
     data = _decode(text)[:FIXED] + bytes([len(addresses)])
     for host, port in addresses:
         packed = ipaddress.ip_address(host).packed

@@ -1,4 +1,4 @@
-# booted.py - the service under real init systems, in machines that boot; tools/check-services runs it.
+# booted.py - tests the service under real init systems in booted containers. Run by tools/check-services.
 import glob
 import json
 import os
@@ -17,7 +17,7 @@ import story
 
 
 class Machine:
-    """A copy of a system, booted by systemd-nspawn, with the bare program in /opt and nothing else of ours."""
+    """A copy of an OS image booted by systemd-nspawn, with only the katydid binary added in /opt."""
 
     def __init__(self, test, name):
         self.node, self.system, self.boots = test.fleet.node(name), test.system, None
@@ -64,14 +64,14 @@ class Machine:
     def type(self, line, stdin=""):
         answer = self.shell(line, stdin)
         assert answer.returncode == 0, f"{self.node}# {line}: exit {answer.returncode}\n{answer.stdout}{answer.stderr}"
-        print(f"    {self.node}# {line}\n" + "".join(f"      {said[:150]}\n" for said in answer.stdout.splitlines()), end="")
+        print(f"    {self.node}# {line}\n" + "".join(f"      {output[:150]}\n" for output in answer.stdout.splitlines()), end="")
         return answer.stdout
 
     def wait(self, line):
         fleet.wait_until(lambda: self.holds(line), 90, f"{self.node}# {line}")
 
     def fetch(self, line):
-        """With this machine's network, for apt."""
+        """Runs a shell command in the container but on the host's network, so that apt can download packages."""
         print(f"    {self.node}# {line}")
         subprocess.run(["nsenter", "-t", str(self.init()), "--mount", "--pid", "sh", "-ec",
                         f"export DEBIAN_FRONTEND=noninteractive; {line}"], check=True, stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL)
@@ -93,7 +93,7 @@ def cgroup_mount():
     return next(path for path in ("/sys/fs/cgroup", "/sys/fs/cgroup/unified") if os.path.exists(f"{path}/cgroup.procs"))
 
 
-def printed(beginning):
+def documented_command(beginning):
     """Returns the first command in the documentation that starts with `beginning`, without its comment."""
     guides = ("install", "jobs", "fleets", "alerts", "migrating", "troubleshooting")
     for path in ("README.md", *(f"docs/{guide}.md" for guide in guides)):
@@ -120,7 +120,7 @@ class Booted:
         machine.wait(f"katydid runs {name} | grep -w ok")
         self.assertEqual(machine.type(f"katydid logs {name}; wc -l < /opt/{name}.starts").split(), ["begin", "end", "1"])
 
-    def test_from_empty_machines_to_members_that_come_back(self):
+    def test_fresh_machines_join_and_rejoin_after_reboot(self):
         nas, pi = Machine(self, "nas"), Machine(self, "pi")
         nas.type("/opt/katydid init --service")
         begun = time.monotonic()
@@ -144,7 +144,7 @@ class Booted:
         nas.type(f"kill -9 $(cat {self.directory}/lock)")
         nas.wait("katydid jobs")
         pi.type("katydid leave")
-        self.assertFalse(pi.holds("pgrep -f 'katydid.agen[t]|supervise-daemo[n]'"), "nothing is left to start it again")
+        self.assertFalse(pi.holds("pgrep -f 'katydid.agen[t]|supervise-daemo[n]'"), "no supervisor remains that could restart the agent")
         pi.reboot()
         self.assertFalse(pi.holds("pgrep -f 'katydid.agen[t]'"))
         pi.type("katydid join - --anew --service", stdin=nas.shell("katydid invite").stdout)
@@ -156,7 +156,7 @@ class Booted:
         nas.reboot()
         self.assertFalse(nas.holds("katydid jobs"))
 
-    def change_options_below_a_job(self, action):
+    def change_options_while_job_runs(self, action):
         nas = Machine(self, "nas")
         nas.type("/opt/katydid init --service > /dev/null; mkdir -p /etc/default")
         self.begin_long_job(nas, "long")
@@ -167,10 +167,10 @@ class Booted:
         nas.type(f"kill -9 $(cat {self.directory}/lock)")
         nas.wait("katydid queue | grep 'slots 0/5'")
 
-    def test_a_reload_takes_new_options_below_a_running_job(self):
-        self.change_options_below_a_job(self.reload)
+    def test_reload_applies_new_options_while_a_job_runs(self):
+        self.change_options_while_job_runs(self.reload)
 
-    def test_a_stop_and_a_shutdown_give_jobs_their_grace(self):
+    def test_stop_and_shutdown_give_jobs_a_grace_period(self):
         nas = Machine(self, "nas")
         nas.type("/opt/katydid init --service && katydid status && katydid doctor")
         nas.type("katydid add slow --every 30d --user root --shell "
@@ -184,7 +184,7 @@ class Booted:
 
 
 class Debian(Booted):
-    def test_a_node_older_than_its_service_with_options_and_a_job_that_does_what_it_could_under_cron(self):
+    def test_service_added_to_existing_node_supports_options_and_cron_style_jobs(self):
         nas = Machine(self, "nas")
         self.assertIn("katydid service install", nas.type("/opt/katydid init"))
         nas.type("echo 'KATYDID_OPTIONS=\"--slots 3 --no-beacon\"' > /etc/default/katydid; /opt/katydid service install")
@@ -201,21 +201,21 @@ class Debian(Booted):
         nas.type("/opt/katydid init --service > /dev/null")
         self.begin_long_job(nas, "long")
         nas.type(f"({self.restart} && touch /opt/restarted) > /dev/null 2>&1 &")
-        nas.wait(f"{self.log} | grep 'stopping when no job runs'")
+        nas.wait(f"{self.log} | grep 'stopping once no job is running'")
         self.end_long_job(nas, "long")
         nas.wait("test -e /opt/restarted && katydid jobs")
 
 
-class Systemd(Debian, story.Story):
+class Systemd(Debian, story.FleetCase):
     system, reload, restart = "systemd", "systemctl reload katydid", "systemctl restart katydid"
     log = "journalctl -u katydid"
 
-    def test_the_unit_is_sound_and_the_agent_has_its_cgroup(self):
+    def test_unit_is_valid_and_agent_has_a_cgroup(self):
         nas = Machine(self, "nas")
         self.assertEqual(nas.type("/opt/katydid init --service > /dev/null; systemd-analyze verify --man=no katydid.service 2>&1"), "")
         self.assertIn("frozen by cgroup", nas.type("journalctl -u katydid -o cat"))
 
-    def test_debian_12_becomes_13_below_a_running_node(self):
+    def test_node_survives_upgrade_from_debian_12_to_13(self):
         nas = Machine(self, "nas")
         if not nas.holds("grep -q bookworm /etc/os-release"):
             self.skipTest("this is not Debian 12")
@@ -241,7 +241,7 @@ class Systemd(Debian, story.Story):
                  " && cmp /opt/katydid /proc/$(cat /var/lib/katydid/lock)/exe")
         self.end_long_job(nas, "long")
 
-    def test_the_package_from_its_installation_to_its_purge(self):
+    def test_package_lifecycle_from_install_to_purge(self):
         packages = glob.glob(os.environ.get("KATYDID_PACKAGES", f"{fleet.ROOT}/build/package/out") + "/katydid_*_amd64.deb")
         if not packages:
             self.skipTest("there is no package; tools/package makes it")
@@ -249,10 +249,10 @@ class Systemd(Debian, story.Story):
         for machine in machines:
             os.makedirs(f"{machine.root}/build/package/out")
             shutil.copy(max(packages), f"{machine.root}/build/package/out")
-        install = printed("apt-get install ./").replace("install", "install -y")
+        install = documented_command("apt-get install ./").replace("install", "install -y")
         nas.fetch(install)
         self.assertEqual(nas.type("systemctl is-enabled katydid; systemctl is-active katydid || true").split(), ["enabled", "inactive"])
-        nas.type(printed("katydid init --service"))
+        nas.type(documented_command("katydid init --service"))
         begun = time.monotonic()
         pi.fetch(install)
         pi.type("katydid join - --service", stdin=nas.shell("katydid invite").stdout)
@@ -265,7 +265,7 @@ class Systemd(Debian, story.Story):
         nas.type("dpkg-deb -R /build/package/out/*.deb /opt/next && echo newer >> /opt/next/usr/bin/katydid && "
                  "sed -i '/^Version/s/$/.1/' /opt/next/DEBIAN/control && dpkg-deb -Znone -b /opt/next /opt/next.deb")
         for package in "/opt/next.deb", "/build/package/out/*.deb":
-            self.assertIn("1 run goes on", nas.type(f"apt-get install -y --allow-downgrades {package} | grep restarted"))
+            self.assertIn("1 run continues", nas.type(f"apt-get install -y --allow-downgrades {package} | grep restarted"))
             nas.type("cmp /usr/bin/katydid /proc/$(cat /var/lib/katydid/lock)/exe")
         self.end_long_job(nas, "long")
         nas.type("katydid notify add hook exec:/bin/true")
@@ -279,18 +279,18 @@ class Systemd(Debian, story.Story):
         nas.fetch(install)
         nas.wait("katydid runs cut | grep 'agent was stopped'")
 
-    def test_a_port_that_is_taken_is_said_and_waited_out(self):
+    def test_port_in_use_is_reported_and_retried(self):
         nas = Machine(self, "nas")
         nas.type("/opt/katydid init --dir /opt/other > /dev/null; systemd-run --unit other --service-type notify "
                  "/opt/katydid agent --dir /opt/other --listen 0.0.0.0:5289")
         nas.type("echo 'KATYDID_OPTIONS=\"--listen 0.0.0.0:5289\"' > /etc/default/katydid")
-        self.assertIn("`journalctl -u katydid` says why", nas.type("! /opt/katydid init --service 2>&1"))
+        self.assertIn("see `journalctl -u katydid`", nas.type("! /opt/katydid init --service 2>&1"))
         nas.type("systemctl stop other")
         nas.wait("katydid jobs")
 
 
-class FirstHour(story.Story):
-    """Three machines, by the README. Only its addresses are ours, and nsenter stands in for ssh."""
+class FirstHour(story.FleetCase):
+    """Follows the README on three machines, with test addresses and with nsenter in place of ssh."""
 
     network_kind, system = network.Namespaces, "systemd"
     PHONE = """import http.server, sys
@@ -308,48 +308,48 @@ http.server.HTTPServer(("", 8080), Phone).serve_forever()"""
         return machine
 
     def invite(self, beginning, nas, other):
-        here, there = re.split(r" \| ssh \S+ ", printed(beginning))
+        here, there = re.split(r" \| ssh \S+ ", documented_command(beginning))
         other.type(there, stdin=nas.shell(here).stdout)
 
-    def carry_crontab_over(self, nas, machine):
+    def migrate_crontab(self, nas, machine):
         machine.type("echo '* * * * * root echo ${KATYDID_NODE:-cron} >> /opt/ticks' > /etc/cron.d/tick")
-        machine.type(printed("katydid import crontab --system >"))
-        machine.type(printed("katydid check cron.yaml") + " > /dev/null")
+        machine.type(documented_command("katydid import crontab --system >"))
+        machine.type(documented_command("katydid check cron.yaml") + " > /dev/null")
         if machine is not nas:
             shutil.copy(f"{machine.root}/cron.yaml", nas.root)
-        nas.type(printed("katydid apply cron.yaml"))
+        nas.type(documented_command("katydid apply cron.yaml"))
         machine.wait(f"katydid jobs | grep '^{machine.node}.*echo'")
-        machine.type(printed("katydid import crontab --system --disable-old"))
+        machine.type(documented_command("katydid import crontab --system --disable-old"))
         self.assertFalse(machine.holds("grep '^[^#]' /etc/cron.d/tick"))
 
-    def hear_by_phone(self, nas):
+    def add_phone_channel(self, nas):
         phone = self.fleet.node("phone")
         server = subprocess.Popen([*phone.prefix, sys.executable, "-c", self.PHONE, f"{nas.root}/opt/heard"], stderr=subprocess.DEVNULL)
         self.addCleanup(server.wait)
         self.addCleanup(server.kill)
         url = f"http://{phone.address.split(':')[0]}:8080/"
         nas.wait(f"curl -s {url}")
-        nas.type(printed("katydid notify add phone").replace("https://ntfy.sh/", url))
+        nas.type(documented_command("katydid notify add phone").replace("https://ntfy.sh/", url))
 
     def test_from_three_crontabs_to_a_replaced_machine(self):
         nas, pi1, pi2 = machines = [self.machine(name) for name in ("nas", "pi1", "pi2")]
-        nas.type(printed("katydid init --service"))
+        nas.type(documented_command("katydid init --service"))
         for other in pi1, pi2:
             self.invite("katydid invite |", nas, other)
         nas.wait("test $(katydid members | grep -c alive) = 3")
         for beginning in "members", "add tidy", "set tidy", "label pi1", "export", "jobs", "why tidy", "status":
-            nas.type(printed(f"katydid {beginning}"))
+            nas.type(documented_command(f"katydid {beginning}"))
         for machine in machines:
-            self.carry_crontab_over(nas, machine)
+            self.migrate_crontab(nas, machine)
         for machine in machines:
             machine.wait(f"grep -x {machine.node} /opt/ticks")
 
-        self.hear_by_phone(nas)
+        self.add_phone_channel(nas)
         nas.type("katydid add copy --every 10s --node pi2 --user root -- ls /opt/disk")
         nas.wait("grep 'copy failed on pi2' /opt/heard && grep 'No such file' /opt/heard")
-        self.assertIn("copy", nas.type("! " + printed("katydid status")))
+        self.assertIn("copy", nas.type("! " + documented_command("katydid status")))
         pi2.type("mkdir /opt/disk")
-        nas.wait("grep 'copy is well again' /opt/heard")
+        nas.wait("grep 'copy has recovered' /opt/heard")
         self.assertEqual(nas.type("cat /opt/heard").count("copy failed"), 1)
 
         pi2.reboot()
@@ -361,26 +361,26 @@ http.server.HTTPServer(("", 8080), Phone).serve_forever()"""
         for machine, name in (pi2, "pi2"), (new, "pi1"):
             machine.wait(f"grep -x {name} /opt/ticks")
             self.assertFalse(machine.holds("grep cron /opt/ticks"))
-        nas.type(printed("katydid restart"))
-        nas.type("export KATYDID_PASSPHRASE='a long one for the shelf'; " + printed("katydid backup"))
-        nas.type(printed("katydid expel pi2"))
+        nas.type(documented_command("katydid restart"))
+        nas.type("export KATYDID_PASSPHRASE='a long one for the shelf'; " + documented_command("katydid backup"))
+        nas.type(documented_command("katydid expel pi2"))
 
 
-class Openrc(Debian, story.Story):
+class Openrc(Debian, story.FleetCase):
     system, reload, restart = "openrc", "rc-service katydid reload", "rc-service katydid restart"
     log = "cat /var/log/katydid.log"
 
 
 @unittest.skipUnless(os.path.isdir(os.environ.get("KATYDID_SYSTEMS", "") + "/procd"), "no root file system of OpenWrt")
-class Procd(Booted, story.Story):
+class Procd(Booted, story.FleetCase):
     system, reload, restart = "procd", "/etc/init.d/katydid reload", "/etc/init.d/katydid restart"
     directory = "/etc/katydid/node"
 
-    def test_who_installs_is_told_of_sysupgrade(self):
+    def test_install_warns_about_sysupgrade(self):
         self.assertIn("sysupgrade erases", Machine(self, "nas").type("/opt/katydid init --service"))
 
     def test_a_restart_does_the_same_as_a_reload(self):
-        self.change_options_below_a_job(self.restart)
+        self.change_options_while_job_runs(self.restart)
 
 
 if __name__ == "__main__":

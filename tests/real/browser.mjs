@@ -1,4 +1,5 @@
-// browser.mjs MODULES CHROMIUM - the other half of browser.py: a line of JSON asks, a line of JSON answers.
+// browser.mjs MODULES CHROMIUM - Node.js side of browser.py. Reads one JSON request per line and writes one JSON reply
+// per line.
 import { createRequire } from "node:module";
 import { createInterface } from "node:readline";
 

@@ -1,4 +1,4 @@
-# browser.py - a real Chromium with one tab, driven by playwright-core, which the build has fetched with the page.
+# browser.py - drives one tab of a real Chromium through playwright-core, which the web page's build downloads.
 import json
 import os
 import re
@@ -14,7 +14,7 @@ PATIENCE_S = 30
 
 
 def missing():
-    """Why the page cannot be looked at here; "": it can."""
+    """Returns the reason why browser tests cannot run here, or "" if they can."""
     if not os.path.exists(os.path.join(PAGE, "page.c")):
         return "this build has left the page out; cmake says why"
     return "" if CHROMIUM else "chromium-headless-shell is not installed"
@@ -27,18 +27,18 @@ class Browser:
                                         text=True, preexec_fn=processes.die_with_the_test)
 
     def call(self, *words):
-        """A command of browser.mjs."""
+        """Sends a command to browser.mjs and returns its result."""
         print(json.dumps(words), file=self.process.stdin, flush=True)
         answer = json.loads(self.process.stdout.readline() or '{"error": "the browser has ended"}')
         assert "error" not in answer, f"{str(words)[:300]}: {answer['error']}"
         return answer["value"]
 
     def page(self, method, *words):
-        """A method of playwright's Page: click, fill, evaluate, screenshot..."""
+        """Calls a method of Playwright's Page, such as click, fill, evaluate or screenshot."""
         return self.call("page", method, *words)
 
     def tab(self, http):
-        """A new one, which knows nothing, and for which a request to elsewhere is a fault."""
+        """Opens a new tab with no stored state. Requests to any other origin are recorded as faults."""
         self.call("tab", http.url, PATIENCE_S * 1000 * fleet.PATIENCE)
 
     def open(self, http):
@@ -50,18 +50,18 @@ class Browser:
         self.page("evaluate", f"location.hash = {json.dumps(place)}")
 
     def text(self, selector="main"):
-        """A line for each element, with single spaces."""
+        """Returns the text of the matching elements, one line each, with whitespace collapsed."""
         return "\n".join(" ".join(text.split()) for text in self.call("texts", selector))
 
     def wait(self, selector, pattern):
-        """The match, once the text has one."""
+        """Waits until the text of `selector` matches `pattern` and returns the match."""
         try:
-            return fleet.wait_until(lambda: re.search(pattern, self.text(selector), re.M), PATIENCE_S, f"{selector} says {pattern}")
+            return fleet.wait_until(lambda: re.search(pattern, self.text(selector), re.M), PATIENCE_S, f"{selector} matches {pattern}")
         except AssertionError as error:
             raise AssertionError(f"{error}\n{self.text('body')[:3000]}\n{self.faults()}") from None
 
     def faults(self):
-        """Since the last call: errors of the console, which has those of the CSP too, dialogs, requests to elsewhere."""
+        """Returns the console errors (including CSP violations), dialogs and foreign requests since the last call."""
         return self.call("faults")
 
     def close(self):

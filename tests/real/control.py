@@ -1,6 +1,6 @@
-# control.py - talks to an agent's control socket itself, for what a command line is too slow to ask.
+# control.py - direct client for an agent's control socket, for tests where the command line is too slow.
 #
-# Frames of protobuf as in proto/control.proto; only the few fields that stories need.
+# Uses the protobuf frames of proto/control.proto, but only the few fields that the tests need.
 import os
 import socket
 import struct
@@ -23,7 +23,7 @@ def field(number, value):
 
 
 def fields(message):
-    """{number: last value} of the fields that are numbers or bytes."""
+    """Decodes a protobuf message into {field number: last value}. Supports varint and bytes fields."""
     found, at = {}, 0
 
     def number():
@@ -69,7 +69,7 @@ class Client:
         return data
 
     def replies(self, request):
-        """The fields of each reply; the last one has 2."""
+        """Sends a request and yields the fields of each reply. Field 2 marks the last reply."""
         self.socket.sendall(struct.pack("<I", len(request)) + request)
         while True:
             reply = fields(self._read(struct.unpack("<I", self._read(4))[0]))
@@ -78,7 +78,7 @@ class Client:
                 return
 
     def ask(self, request):
-        """The exit status of the answer, and its text."""
+        """Sends a request and returns the exit status and text of the final reply."""
         *_, last = self.replies(request)
         return last.get(3, 0), last.get(4, b"").decode()
 
@@ -87,13 +87,14 @@ class Client:
 
 
 def count(node, what):
-    """Members that live, as this node sees it, jobs, or runs that are queued; 0 as long as its agent does not answer."""
+    """Returns the node's count of live members, jobs or queued runs, or 0 if its agent does not respond."""
     try:
         client = Client(node)
     except OSError:
         return 0
     try:
-        here, number = field(1, STATUS) + field(15, 1), {"members": 10, "jobs": 13, "queued": 17}[what]  # no other node is asked
+        # Local query only
+        here, number = field(1, STATUS) + field(15, 1), {"members": 10, "jobs": 13, "queued": 17}[what]
         return sum(fields(reply[10]).get(number, 0) for reply in client.replies(here) if 10 in reply)
     except EOFError:
         return 0

@@ -1,14 +1,14 @@
-# fleet.py - real agents on what look like several machines, for tests that watch them from outside.
+# fleet.py - runs real agents on simulated hosts for black-box tests.
 #
-# A Fleet is one test's machines, a person's keys, and everything made for them; close() removes it all.
-# A Node is one machine: a directory, an address, an agent that can be started, stopped and killed.
+# A Fleet holds one test's nodes, operator keys and temporary files; close() removes them all.
+# A Node is one host: a directory, an address, and an agent that can be started, stopped and killed.
 #
-#   KATYDID_BINARY    the program under test (default: of the dev preset)
-#   KATYDID_FULL      "1": counts as large as the project's claims (tools/measure)
-#   KATYDID_ROUNDS    one count for every test that goes in rounds
-#   KATYDID_SEED      the seed of random choices (default: 1; a new one with KATYDID_FULL)
-#   KATYDID_RESULTS   a file to which measured figures are added, one JSON object a line
-#   KATYDID_PATIENCE  how many times longer than usual to wait before giving up
+#   KATYDID_BINARY    the program under test (default: the dev preset's build)
+#   KATYDID_FULL      "1" selects the full-size runs behind the published figures (tools/measure)
+#   KATYDID_ROUNDS    overrides the number of rounds in every test that has rounds
+#   KATYDID_SEED      random seed (default: 1, or a random one with KATYDID_FULL)
+#   KATYDID_RESULTS   file to which measurements are appended, one JSON object per line
+#   KATYDID_PATIENCE  factor by which all timeouts are multiplied
 import concurrent.futures
 import json
 import os
@@ -26,23 +26,23 @@ import processes
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 BINARY = os.environ.get("KATYDID_BINARY", os.path.join(ROOT, "build", "dev", "katydid"))
 PATIENCE = float(os.environ.get("KATYDID_PATIENCE", "1"))
-PAUSE_MAX_S = 0.02 if os.environ.get("KATYDID_FULL") == "1" else 0.4  # there, waits are measured
+PAUSE_MAX_S = 0.02 if os.environ.get("KATYDID_FULL") == "1" else 0.4  # full-size runs measure wait times
 USER = ["--user", "root"] if os.geteuid() == 0 else []
 
 DONE, FAILED, USAGE, NO_AGENT, NOT_FOUND, PARTIAL = range(6)
-WARDEN = "katydid-warden"  # the third process of an agent that froze or limited a run
-DRAIN = "katydid-drain"  # reads what the background of a run goes on saying
+WARDEN = "katydid-warden"  # cleanup process of an agent that has frozen or limited a run
+DRAIN = "katydid-drain"  # process that reads the output of a run's background processes
 
 
 def count(small, full):
-    """How many rounds to go."""
+    """Returns the number of rounds: KATYDID_ROUNDS if set, `full` in a full-size run, otherwise `small`."""
     if "KATYDID_ROUNDS" in os.environ:
         return int(os.environ["KATYDID_ROUNDS"])
     return full if os.environ.get("KATYDID_FULL") == "1" else small
 
 
 def seeded_random():
-    """A random generator whose seed is printed, and is fixed except in a full-size run."""
+    """Returns a random generator and prints its seed. The seed is fixed except in a full-size run."""
     default = random.randrange(1 << 32) if os.environ.get("KATYDID_FULL") == "1" else 1
     seed = int(os.environ.get("KATYDID_SEED", default))
     print(f"KATYDID_SEED={seed}")
@@ -50,7 +50,7 @@ def seeded_random():
 
 
 def wait_until(condition, seconds, what):
-    """What the condition gave as soon as it is true. Fails after so many seconds."""
+    """Polls `condition` and returns its first true value. Fails after `seconds`, scaled by PATIENCE."""
     begun = time.monotonic()
     deadline = begun + seconds * PATIENCE
     while True:
@@ -58,14 +58,14 @@ def wait_until(condition, seconds, what):
         if value:
             return value
         if time.monotonic() > deadline:
-            raise AssertionError(f"not within {seconds * PATIENCE:.0f} s: {what}; last: {value!r}")
-        # Most conditions start a program, and what is long in coming need not be asked for all the time.
+            raise AssertionError(f"timed out after {seconds * PATIENCE:.0f} s waiting until: {what}; last value: {value!r}")
+        # Poll less often as the wait gets longer, because most conditions start a process.
         time.sleep(min(max((time.monotonic() - begun) / 10, 0.02), PAUSE_MAX_S))
 
 
 def wait_each(items, condition, seconds, what):
-    """Until it holds of all. To ask a hundred agents all the time would be a load of its own, and to ask them
-    one after the other adds its own time: so the first is waited for, then the others, two at once."""
+    """Waits until `condition` holds for all items: first for one item, then for the rest, two at a time. Polling a
+    hundred agents at once would load the machine, and polling them one by one would inflate the measured time."""
     def wait(item):
         return wait_until(lambda: condition(item), seconds, f"{what}: {item}")
     wait(items[0])
@@ -74,7 +74,7 @@ def wait_each(items, condition, seconds, what):
 
 
 def report(test, what, value, unit="", goal=""):
-    """A measured figure, for the reader and for the closing table of tools/measure."""
+    """Prints a measurement and records it for the summary table of tools/measure."""
     shown = round(value, 2) if isinstance(value, float) else value
     print(f"    {what}: {shown} {unit}" + (f" (goal {goal})" if goal else ""), flush=True)
     if os.environ.get("KATYDID_RESULTS"):
@@ -96,13 +96,14 @@ class Node:
     def __str__(self):
         return self.name
 
-    # ---- the command line ----
+    # ---- command line ----
 
     def command(self, *arguments):
         return [*self.prefix, BINARY, "--dir", self.directory, *arguments]
 
     def run(self, *arguments, status=DONE, stdin="", timeout=120):
-        """Runs a command and returns what it printed. status: what it must exit with; None: anything."""
+        """Runs a katydid command and returns the completed process. `status` is the expected exit status, or None
+        for any."""
         answer = subprocess.run(self.command(*arguments), input=stdin, capture_output=True, text=True,
                                 errors="replace", env=self.fleet.environment, timeout=timeout * PATIENCE, check=False)
         if status is not None and answer.returncode != status:
@@ -111,7 +112,7 @@ class Node:
         return answer
 
     def ask(self, *arguments, status=DONE, **options):
-        """The same with --json; returns the document."""
+        """Runs a katydid command with --json and returns the parsed output."""
         answer = self.run("--json", *arguments, status=status, **options)
         return json.loads(answer.stdout) if answer.stdout.strip() else None
 
@@ -128,30 +129,31 @@ class Node:
         return self.run("init", "--name", self.name, *options)
 
     def add(self, name, *options):
-        """katydid add, as whoever runs the test."""
+        """Runs `katydid add` for a job that runs as the current user."""
         cut = options.index("--") if "--" in options else len(options)
         return self.ask("add", name, *options[:cut], *USER, *options[cut:])
 
     def operator(self, name, *scope):
-        """A key file of a new operator, who asked for it and got it here."""
+        """Requests and grants a new operator key on this node. Returns the path of the key file."""
         path = self.fleet.path(f"{name}.key")
         request = self.run("key", "request", name, "--out", path).stdout
         self.run("key", "grant", "-", *scope, stdin=request)
         return path
 
     def status(self):
-        """The status, whether or not something needs a person."""
+        """Returns the output of `status --json`, even if it reports problems."""
         answer = self.run("--json", "status", status=None)
         if answer.returncode not in (DONE, FAILED):
             raise AssertionError(f"on {self.name}: katydid status: exit {answer.returncode}\n{answer.stderr}")
         return json.loads(answer.stdout)
 
     def runs(self, job=None, *options, status=DONE):
-        """Rows of `runs`, newest first."""
+        """Returns the rows of `katydid runs`, newest first."""
         return self.ask("runs", *([job] if job else []), "--limit", "10000", *options, status=status)["items"]
 
     def ended(self, job, outcome=None):
-        """Rows of what has ended, of one job or all; none while the job is not known here yet."""
+        """Returns the finished runs of `job` (None: all jobs), or an empty list if this node does not know the job
+        yet."""
         answer = self.run("--json", "runs", *([job] if job else []), "--limit", "10000", status=None)
         if answer.returncode == NOT_FOUND:
             return []
@@ -159,11 +161,12 @@ class Node:
             raise AssertionError(f"on {self.name}: katydid runs {job}: exit {answer.returncode}\n{answer.stderr}")
         return [row for row in json.loads(answer.stdout)["items"] if row["outcome"] and outcome in (None, row["outcome"])]
 
-    # ---- the agent ----
+    # ---- agent ----
 
     def start(self, *options, wait=True, port=network.PORT, gate=None):
-        """Starts the agent; returns when it answers. `gate`: a pipe, at whose end it starts."""
-        assert not self.agent or self.agent.poll() is not None, "it runs already"
+        """Starts the agent and by default waits until it responds. If `gate` is a pipe, the start is delayed until
+        its EOF."""
+        assert not self.agent or self.agent.poll() is not None, "the agent is already running"
         command = self.command("agent", "--listen", f"{self.listen}:{port}", *options)
         if gate is not None:
             command = ["/bin/sh", "-c", 'read -r _; exec "$@" </dev/null', "sh", *command]
@@ -189,7 +192,7 @@ class Node:
         return self.agent.pid
 
     def find_network_process(self):
-        """Its id, or None while it is being restarted."""
+        """Returns the pid of the network process, or None while it is being restarted."""
         own = os.path.realpath(BINARY)
         for pid in processes.children_of(self.runner):
             if processes.executable_of(pid) == own and processes.is_running(pid) and processes.name_of(pid) not in (WARDEN, DRAIN):
@@ -203,13 +206,13 @@ class Node:
         return wait_until(self.find_network_process, 30, f"{self.name} has a network process")
 
     def stop(self):
-        """As a service manager does; everything of the agent is gone afterwards."""
+        """Sends SIGTERM, as a service manager would, and waits until all of the agent's processes have exited."""
         family = [self.runner, *processes.descendants_of(self.runner)]
         processes.send(self.runner, signal.SIGTERM)
         self._wait_gone(family, 30)
 
     def kill(self):
-        """kill -9 of both processes, the power cut of programs."""
+        """Simulates a crash by sending SIGKILL to both the runner and the network process."""
         family = [self.runner, *processes.descendants_of(self.runner)]
         for pid in (self.runner, self.find_network_process()):
             if pid:
@@ -227,10 +230,10 @@ class Node:
     def _wait_gone(self, family, seconds):
         wait_until(lambda: self.agent.poll() is not None, seconds, f"the agent of {self.name} ends")
         wait_until(lambda: not [pid for pid in family if processes.is_running(pid)], seconds,
-                   f"nothing of {self.name} runs any more")
+                   f"all processes of {self.name} have exited")
 
     def freeze(self):
-        """SIGSTOP for the whole machine: agent and jobs."""
+        """Simulates a suspended host by sending SIGSTOP to the agent and its jobs."""
         for pid in (self.runner, *processes.descendants_of(self.runner)):
             processes.send(pid, signal.SIGSTOP)
 
@@ -238,7 +241,7 @@ class Node:
         for pid in (*processes.descendants_of(self.runner), self.runner):
             processes.send(pid, signal.SIGCONT)
 
-    # ---- its log ----
+    # ---- agent log ----
 
     def log_text(self):
         if not os.path.exists(self.log):
@@ -264,26 +267,26 @@ class Fleet:
             "PATH": os.environ.get("PATH", "/usr/bin:/bin"),
             "HOME": self.folder,
             "KATYDID_KEYS": self.keys,
-            # Leaks are judged by the unit tests; freed memory is held back less, so that sizes mean something.
+            # The unit tests check for leaks. A small quarantine keeps memory measurements meaningful.
             "ASAN_OPTIONS": "detect_leaks=0:quarantine_size_mb=1:thread_local_quarantine_size_kb=64",
             "UBSAN_OPTIONS": "print_stacktrace=1",
         }
 
     def node(self, name):
-        """The machine of that name; a new one when there is none."""
+        """Returns the node with this name, creating it if necessary."""
         if name not in self.nodes:
             self.nodes[name] = Node(self, name, len(self.nodes) + 1)
         return self.nodes[name]
 
     def first_node(self, name="one"):
-        """A fleet of one, running."""
+        """Creates a single-node fleet, starts its agent and returns the node."""
         node = self.node(name)
         node.init()
         node.start()
         return node
 
     def join(self, name, through, *options, start=True):
-        """One more machine, invited by `through`."""
+        """Adds a node using an invite token from the node `through`, and returns the new node."""
         node = self.node(name)
         token = through.run("invite", *options).stdout
         node.run("join", "-", "--name", name, stdin=token)
@@ -295,13 +298,13 @@ class Fleet:
         return os.path.join(self.folder, name)
 
     def faults(self):
-        """What sanitizers and assertions said in the logs."""
+        """Returns the sanitizer reports and assertion failures found in the agents' logs."""
         marks = ("AddressSanitizer", "runtime error:", "Assertion `", "Assertion failed: ", "SUMMARY: ")
         return [f"{node.name}: {line}" for node in self.nodes.values()
                 for line in node.log_text().splitlines() if any(mark in line for mark in marks)]
 
     def close(self, failed=False):
-        """Ends and removes everything. Returns the faults found in the logs."""
+        """Kills all processes and removes all files of the fleet. Returns the faults found in the logs."""
         processes.end_descendants()
         for node in self.nodes.values():
             if node.agent:
@@ -319,7 +322,8 @@ class Fleet:
 
 
 def remove_stale_folders():
-    """Folders of tests that were killed. The owner of a young one may live in a container, with this /tmp."""
+    """Removes directories left by killed tests. Recent ones are kept: their test may be in a container that shares
+    /tmp."""
     for name in os.listdir(tempfile.gettempdir()):
         owner = name.split("-")[2:3] if name.startswith("katydid-real-") else []
         path = os.path.join(tempfile.gettempdir(), name)

@@ -1,9 +1,9 @@
-# history.py - reading what `runs --json` says, and judging it: every due time once, none missing.
+# history.py - parses the output of `runs --json` and checks that every due time appears exactly once.
 import datetime
 
 
 def ms_of(text):
-    """Unix milliseconds of an RFC 3339 time."""
+    """Converts an RFC 3339 time to Unix milliseconds."""
     return round(datetime.datetime.fromisoformat(text.replace("Z", "+00:00")).timestamp() * 1000)
 
 
@@ -13,7 +13,7 @@ def text_of(ms):
 
 
 def due_times(rows):
-    """(due in ms, row) of every due time, oldest first; a stretch of them is told apart."""
+    """Returns (due time in ms, row) for every due time, oldest first. Rows that cover a range are expanded."""
     found = []
     for row in rows:
         first = ms_of(row["due"])
@@ -23,7 +23,7 @@ def due_times(rows):
 
 
 def outcomes(rows):
-    """How many due times ended how."""
+    """Returns the number of due times for each outcome."""
     counted = {}
     for _, row in due_times(rows):
         counted[row["outcome"] or "open"] = counted.get(row["outcome"] or "open", 0) + 1
@@ -31,12 +31,12 @@ def outcomes(rows):
 
 
 def check_every_due_time_once(rows, period_ms):
-    """From the first due time to the last, each has exactly one row. Returns how many there are."""
-    told = [(due, row) for due, row in due_times(rows) if not row["by_order"]]
-    assert told, "no due time at all"
-    dues = [due for due, _ in told]
-    doubled = {due for due, following in zip(dues, dues[1:]) if due == following}
-    assert not doubled, f"more than one outcome: {[row for due, row in told if due in doubled][:4]}"
+    """Asserts that each due time from the first to the last has exactly one row. Returns the number of due times."""
+    scheduled = [(due, row) for due, row in due_times(rows) if not row["by_order"]]
+    assert scheduled, "no due time at all"
+    dues = [due for due, _ in scheduled]
+    duplicates = {due for due, following in zip(dues, dues[1:]) if due == following}
+    assert not duplicates, f"more than one outcome: {[row for due, row in scheduled if due in duplicates][:4]}"
     holes = [(text_of(due), text_of(following)) for due, following in zip(dues, dues[1:])
              if following - due != period_ms]
     assert not holes, f"no outcome between {holes[:5]}"
@@ -49,6 +49,6 @@ def check_never_early(rows):
 
 
 def rank(outcome):
-    """Outcomes only rise: a later answer never tells a lower one than an earlier answer did."""
+    """Returns the precedence of an outcome. A later query must never report a lower rank than an earlier one."""
     order = (None, "denied", "blocked", "missed", "skipped", "lost", "cancelled", "timeout", "failed", "ok")
     return order.index(outcome)

@@ -26,7 +26,7 @@ void liar_read(const char *path, struct buffer *out)
     size_t size;
     FILE *file = fopen(path, "rb");
     if (!file)
-        liar_fail("%s cannot be read", path);
+        liar_fail("cannot read %s", path);
     while ((size = fread(chunk, 1, sizeof chunk, file)))
         buffer_add(out, chunk, size);
     fclose(file);
@@ -68,9 +68,9 @@ int main(int argc, char **argv)
     if (liar_is_network_process(argc, argv))
         return 0;
     if (sodium_init() < 0)
-        liar_fail("libsodium does not start");
+        liar_fail("cannot initialize libsodium");
     for (size_t i = 0; argc > 1 && i < COUNT_OF(COMMANDS); i++)
         if (strcmp(argv[1], COMMANDS[i].name) == 0 && argc - 2 >= COMMANDS[i].argument_count_min)
             return COMMANDS[i].run(argc - 2, argv + 2);
-    liar_fail("what? see tests/real/liar.h");
+    liar_fail("invalid arguments; see tests/real/liar.h");
 }

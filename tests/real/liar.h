@@ -1,7 +1,7 @@
-// liar.h - what somebody could do who has got hold of keys, of a member, or of a network process.
+// liar.h - attack tool that simulates a stolen key, a malicious node or a compromised network process.
 //
-// A program for test_trust.py: it signs what must not be signed, hands it over at each door of an agent, and
-// prints what the agent said. Each command is a function; it returns the exit status.
+// Used by test_trust.py. It forges records, submits them through each of an agent's interfaces and prints the
+// agent's response. Each subcommand is a function that returns the exit status.
 #ifndef TESTS_REAL_LIAR_H
 #define TESTS_REAL_LIAR_H
 
@@ -10,9 +10,9 @@
 
 enum { LIAR_FILE_COUNT_MAX = 16 };
 
-// Reads a whole file to the end of `out`; ends the program when it cannot.
+// Appends the contents of a file to `out`. Exits on error.
 void liar_read(const char *path, struct buffer *out);
-// Says what is wrong and ends the program: the attack itself did not work.
+// Prints an error and exits with status 9, which means that the attack could not be carried out.
 _Noreturn PRINTF_LIKE(1, 2) void liar_fail(const char *text, ...);
 
 struct liar_link {
@@ -21,32 +21,33 @@ struct liar_link {
     struct stream stream;
 };
 
-// Opens a link as the member whose DIR it is; ends the program when that cannot be done.
+// Opens a link to `address` with the keys of the node in `directory`. Exits on error.
 void liar_link_open(struct liar_link *link, const char *directory, const char *address);
-bool liar_link_flush(struct liar_link *link);   // false: the node closed the link
-bool liar_link_receive(struct liar_link *link); // waits for some; false: none came, or the link is closed
+bool liar_link_flush(struct liar_link *link);   // returns false if the peer closed the link
+bool liar_link_receive(struct liar_link *link); // waits for data; false on timeout or a closed link
 void liar_link_close(struct liar_link *link);
-// Says what only its signature makes good: that it owns the job ("namespace/name"), ran it, skipped it, lives
-// where others do. Ends early when the node has closed the link.
+// Sends validly signed but false claims: that this node owns, ran or skipped `job` ("namespace/name"), and
+// that it has the peer's address. Stops early if the peer closes the link.
 void liar_lie(struct liar_link *link, const char *job);
 
-// FILE SIGNER FLEET NUMBER JOB USER SHELL [OTHER]: makes a definition, every second since an hour ago, and
-// prints its record id. SIGNER is a key file of a person, or a node's DIR; FLEET the id under which it is
-// signed, or `own` for the key's; NUMBER of the authority log. With OTHER the body says that instead, under
-// the signature of SHELL.
+// `sign FILE SIGNER FLEET NUMBER JOB USER SHELL [OTHER]`: writes a definition that has been due every second
+// for an hour, and prints its record id. SIGNER is an operator's key file or a node's directory. FLEET is the
+// fleet id to sign for, or `own` for the key's fleet. NUMBER is the authority log number. If OTHER is given,
+// it replaces SHELL in the body while the signature remains the one made for SHELL.
 int liar_sign(int argc, char **argv);
-// DIR FILE...: each through DIR/control, as a command line that checks nothing; what it prints is its own.
+// `put DIR FILE...`: submits each record through DIR/control without client-side checks and prints the reply.
 int liar_put(int argc, char **argv);
-// DIR ADDRESS FILE...: all over a stream, as the member whose DIR it is. Returns when all were handled.
+// `push DIR ADDRESS FILE...`: sends the records over a link with the keys of the node in DIR, and waits until
+// the peer has processed them.
 int liar_push(int argc, char **argv);
-// DIR ADDRESS SECONDS JOB: says all it can think of as the member whose DIR it is, over one link after the
-// other: floods of questions whose answers it does not read, garbage of every type, detours to itself, and
-// lies about a job of others that is due each second.
+// `pester DIR ADDRESS SECONDS JOB`: attacks a peer over successive links with the keys of the node in DIR.
+// Sends floods of queries without reading the replies, garbage of every message type, bogus relay requests,
+// and forged records for JOB, which another node owns and which is due every second.
 int liar_pester(int argc, char **argv);
-// DIR FILE=ID...: the runner of DIR, and in the place of its network process one that feeds each record and
-// sends a START for each id at its present due time. Goes on until SIGTERM.
+// `runner DIR FILE=ID...`: starts the real runner on DIR with a malicious network process, which submits each
+// record and sends a START for each id at the current due time. Runs until SIGTERM.
 int liar_runner(int argc, char **argv);
-// Does not return when this process was started as that network process; else false.
+// Acts as the malicious network process, and never returns, if started as one. Otherwise returns false.
 bool liar_is_network_process(int argc, char **argv);
 
 #endif

@@ -1,4 +1,5 @@
-// liar_link.c - a link as a member opens it: real handshake, real keys. What is said over it is the caller's.
+// liar_link.c - opens a peer link with a node's real keys and the real handshake. The caller chooses what to
+// send.
 #include <arpa/inet.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -14,7 +15,7 @@
 #include "proto/message.h"
 #include "tests/real/liar.h"
 
-enum { PATIENCE_S = 60 };
+enum { TIMEOUT_S = 60 };
 
 static void load_keys(struct liar_link *link, const char *directory)
 {
@@ -22,7 +23,7 @@ static void load_keys(struct liar_link *link, const char *directory)
     snprintf(net, sizeof net, "%s/net", directory);
     int folder = open(net, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (folder < 0 || agent_keys_load(folder, &link->keys) != 0)
-        liar_fail("%s has no keys of a node", directory);
+        liar_fail("cannot load node keys from %s", directory);
     close(folder);
 }
 
@@ -37,15 +38,15 @@ static void init_stream(struct liar_link *link)
 static int connect_to(const char *text)
 {
     struct address address;
-    struct timeval patience = {.tv_sec = PATIENCE_S};
+    struct timeval timeout = {.tv_sec = TIMEOUT_S};
     if (!address_parse(text, 0, &address) || address.ip_size != 4)
-        liar_fail("%s: write A.B.C.D:PORT", text);
+        liar_fail("%s: expected A.B.C.D:PORT", text);
     struct sockaddr_in place = {.sin_family = AF_INET, .sin_port = htons(address.port)};
     memcpy(&place.sin_addr, address.ip, sizeof place.sin_addr);
     int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    if (fd < 0 || setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &patience, sizeof patience) != 0 ||
+    if (fd < 0 || setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &timeout, sizeof timeout) != 0 ||
         connect(fd, (const struct sockaddr *)&place, sizeof place) != 0)
-        liar_fail("nobody answers at %s", text);
+        liar_fail("cannot connect to %s", text);
     return fd;
 }
 
@@ -81,7 +82,7 @@ static void confirm(struct liar_link *link)
     caller_sign(&caller, stream_hash(&link->stream), &signer.secret);
     caller_encode(&caller, &payload);
     if (stream_confirm(&link->stream, buffer_view(&payload)) != 0 || !liar_link_flush(link))
-        liar_fail("the handshake does not end");
+        liar_fail("cannot complete the handshake");
     buffer_deinit(&records);
     buffer_deinit(&payload);
 }
@@ -94,10 +95,10 @@ void liar_link_open(struct liar_link *link, const char *directory, const char *a
     init_stream(link);
     while (event.kind != STREAM_EVENT_ANSWERED) {
         if (!liar_link_flush(link) || !liar_link_receive(link))
-            liar_fail("the node says nothing: %s", strerror(errno));
+            liar_fail("no response from the node: %s", strerror(errno));
         while (event.kind != STREAM_EVENT_ANSWERED && stream_next(&link->stream, &event))
             if (event.kind == STREAM_EVENT_BROKEN)
-                liar_fail("the stream broke: %s", stream_outcome_text(event.outcome));
+                liar_fail("stream error: %s", stream_outcome_text(event.outcome));
     }
     confirm(link);
 }

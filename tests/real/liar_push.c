@@ -1,4 +1,4 @@
-// liar_push.c - a member that passes on what it must not: real handshake, real keys, bad records.
+// liar_push.c - a malicious node that sends invalid records over a properly authenticated link.
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
@@ -17,7 +17,7 @@ static void send_list(struct stream *stream, char **paths, int count)
     message_list_encode(items, (size_t)count, &body);
     if (stream_send(stream, MESSAGE_RECORDS, buffer_view(&body)) != 0)
         liar_fail("the records are too large for one frame");
-    // Messages are handled in order: the answer to this question shows that the records were.
+    // Messages are handled in order, so the reply to this query proves that the records were processed.
     buffer_clear(&body);
     buffer_add_u64(&body, 1);
     if (stream_send(stream, MESSAGE_AUTHORITY, buffer_view(&body)) != 0)
@@ -27,7 +27,7 @@ static void send_list(struct stream *stream, char **paths, int count)
     buffer_deinit(&body);
 }
 
-// True when this is the answer that comes last.
+// Returns true if the event is the reply to the final authority log query.
 static bool is_authority(const struct stream_event *event)
 {
     struct arena arena = {0};
@@ -38,13 +38,13 @@ static bool is_authority(const struct stream_event *event)
     return is;
 }
 
-// True when all was handled.
-static bool follow(struct stream *stream)
+// Consumes pending stream events. Returns true once the peer has processed all records.
+static bool read_events(struct stream *stream)
 {
     struct stream_event event;
     while (stream_next(stream, &event)) {
         if (event.kind == STREAM_EVENT_BROKEN)
-            liar_fail("the stream broke: %s", stream_outcome_text(event.outcome));
+            liar_fail("stream error: %s", stream_outcome_text(event.outcome));
         if (event.kind == STREAM_EVENT_FRAME && is_authority(&event))
             return true;
         if (event.kind == STREAM_EVENT_FRAME && event.type == MESSAGE_AUTHORITY)
@@ -62,10 +62,10 @@ int liar_push(int argc, char **argv)
     send_list(&link.stream, argv + 2, argc - 2);
     do {
         if (!liar_link_flush(&link))
-            liar_fail("the node does not listen: %s", strerror(errno));
+            liar_fail("cannot send to the node: %s", strerror(errno));
         if (!liar_link_receive(&link))
-            liar_fail("the node says no more: %s", strerror(errno));
-    } while (!follow(&link.stream));
+            liar_fail("cannot receive from the node: %s", strerror(errno));
+    } while (!read_events(&link.stream));
     printf("%d records were handled\n", argc - 2);
     liar_link_close(&link);
     return 0;

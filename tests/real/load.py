@@ -1,11 +1,11 @@
-# load.py - somebody who adds, pauses and removes jobs all the time, and notes what was acknowledged.
+# load.py - background load that keeps adding, pausing and removing jobs and records which changes were acknowledged.
 import threading
 
 import fleet
 
 
 class Load(threading.Thread):
-    """Works through the command line of one of the nodes, another one each time."""
+    """A thread that changes jobs through the command line, using a different node for each change."""
 
     def __init__(self, *nodes):
         super().__init__(daemon=True)
@@ -23,7 +23,7 @@ class Load(threading.Thread):
         if self.try_to("add", name, "--every", "30d", *fleet.USER, "--", "true"):
             self.added.add(name)
         else:
-            self.unclear.add(name)  # it may have been taken before the agent died
+            self.unclear.add(name)  # the change may have been applied before the agent died
             return
         kind = self.random.randrange(4)
         if kind == 0 and self.try_to("pause", name):
@@ -40,7 +40,8 @@ class Load(threading.Thread):
         self.join()
 
     def losses(self, node, *known):
-        """What was acknowledged and is not so on this node, in words. `known`: jobs that others added."""
+        """Describes each acknowledged change that is missing on `node`. `known` lists jobs that this thread did not
+        add."""
         jobs = {job["name"]: job for job in node.ask("jobs")}
         return ([f"{name} was added and is gone" for name in self.added - set(jobs)] +
                 [f"{name} was removed and is back" for name in self.removed & set(jobs)] +

@@ -1,9 +1,9 @@
-# network.py - where the machines of a test are reached: a piece of loopback, or namespaces with a switch.
+# network.py - test networks: a private loopback subnet, or network namespaces joined by a bridge.
 #
-# Loopback: each test has a 127.P.Q.0/24 of its own, held by a file lock, so that many run side by side.
-# Namespaces: each machine is a network namespace with an Ethernet of its own, all plugged into a bridge in
-# one more namespace. Nothing of it touches the networks of the machine the test runs on. A cut is made
-# below the programs, which notice nothing but silence: frames for the other side get an address nobody has.
+# Loopback: each test reserves its own 127.P.Q.0/24 with a file lock, so many tests can run in parallel.
+# Namespaces: each host is a network namespace whose Ethernet interface is attached to a bridge in one more namespace.
+# The real host's networks are not touched. A partition sends frames to an unused address, so programs see packet loss
+# but no errors.
 import errno
 import fcntl
 import os
@@ -16,7 +16,7 @@ NOBODY = "02:00:00:00:ff:fe"
 
 
 class Loopback:
-    """127.P.Q.0/24, ours until close()."""
+    """A 127.P.Q.0/24 subnet that is reserved until close()."""
 
     has_cuts = False
 
@@ -30,7 +30,7 @@ class Loopback:
             self.prefix = f"127.{64 + index // 256}.{index % 256}"
             try:
                 self.lock = os.open(os.path.join(folder, self.prefix), os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o666)
-            except PermissionError:  # another user's
+            except PermissionError:  # the lock file belongs to another user
                 continue
             try:
                 fcntl.flock(self.lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
@@ -40,7 +40,7 @@ class Loopback:
         raise RuntimeError("no free 127.P.Q.0/24")
 
     def add(self, index):
-        """(address, what to put before a command) of the machine with this number, from 1 on."""
+        """Returns (address, command prefix) for the host with this index, counted from 1."""
         return f"{self.prefix}.{index}", []
 
     def close(self):
@@ -52,7 +52,7 @@ def ip(*arguments):
 
 
 def namespaces_missing():
-    """Why this machine cannot make network namespaces; None when it can."""
+    """Returns the reason why network namespaces cannot be created here, or None if they can."""
     if os.geteuid() != 0:
         return "not root"
     name = f"katydid-{os.getpid()}-try"
@@ -69,7 +69,7 @@ def namespaces_missing():
 
 
 class Namespaces:
-    """A switch and as many machines as are added; 192.0.2.0/24 and 2001:db8::/64 inside."""
+    """A bridge with any number of hosts, on 192.0.2.0/24 and 2001:db8::/64."""
 
     has_cuts = True
 
@@ -94,13 +94,13 @@ class Namespaces:
         return f"192.0.2.{index}"
 
     def hosts(self, index):
-        """The hosts file of the machine, which may be written at any time."""
+        """Returns the path of the host's /etc/hosts file, which may be rewritten at any time."""
         return f"/etc/netns/{self.name_of(index)}/hosts"
 
     def add(self, index):
         name = self.name_of(index)
         self._make(name)
-        os.makedirs(f"/etc/netns/{name}", exist_ok=True)  # `ip netns exec` puts it over /etc
+        os.makedirs(f"/etc/netns/{name}", exist_ok=True)  # `ip netns exec` mounts these files over /etc
         shutil.copy("/etc/hosts", self.hosts(index))
         ip("-n", self.base, "link", "add", f"port{index}", "type", "veth", "peer", "name", "eth0", "netns", name)
         ip("-n", self.base, "link", "set", f"port{index}", "master", "switch", "up")
@@ -110,7 +110,7 @@ class Namespaces:
         return self.address_of(index), ["ip", "netns", "exec", name]
 
     def cut(self, sender, receiver):
-        """From now on nothing of `sender` reaches `receiver`; the other way stays open."""
+        """Drops all traffic from `sender` to `receiver`. The opposite direction is unaffected."""
         for address in (self.address_of(receiver), f"2001:db8::{receiver:x}"):
             ip("-n", self.name_of(sender), "neigh", "replace", address, "lladdr", NOBODY, "dev", "eth0",
                "nud", "permanent")
@@ -124,11 +124,11 @@ class Namespaces:
                     raise
 
     def block_datagrams(self, sender, receiver):
-        """From now on no UDP of `sender` reaches `receiver`: it goes to an address nobody has. Streams go on."""
+        """Drops UDP from `sender` to `receiver` by routing it to an unused address. TCP is unaffected."""
         self._block(sender, receiver, "udp")
 
     def block_streams(self, sender, receiver):
-        """The same of TCP; datagrams go on."""
+        """Drops TCP from `sender` to `receiver`. UDP is unaffected."""
         self._block(sender, receiver, "tcp")
 
     def _block(self, sender, receiver, protocol):
@@ -138,14 +138,14 @@ class Namespaces:
         ip("-n", name, "rule", "add", "to", self.address_of(receiver), "ipproto", protocol, "lookup", "100")
 
     def readdress(self, index, *addresses):
-        """From now on the machine has these, like "198.51.100.7/24", and no others."""
+        """Replaces the host's addresses with the given ones, such as "198.51.100.7/24"."""
         name = self.name_of(index)
         ip("-n", name, "address", "flush", "dev", "eth0", "scope", "global")
         for address in addresses:
             ip("-n", name, "address", "add", address, "dev", "eth0", *(["nodad"] if ":" in address else []))
 
     def narrow(self, index, size=576):
-        """From now on larger packets from and to the machine are lost, and nobody is told."""
+        """Silently drops packets larger than `size` to and from the host (an MTU black hole)."""
         ip("-n", self.base, "link", "set", f"port{index}", "mtu", str(size))
 
     def unplug(self, index):
@@ -165,7 +165,7 @@ def delete(name):
 
 
 def remove_stale_namespaces():
-    """Namespaces of tests that were killed."""
+    """Removes network namespaces left by killed tests."""
     if not os.path.isdir("/run/netns"):
         return
     for name in os.listdir("/run/netns"):

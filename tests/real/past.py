@@ -1,6 +1,6 @@
-# past.py - gives a stopped node a history that would take weeks to make: records as its store keeps them.
+# past.py - writes weeks of synthetic run history directly into the database of a stopped node.
 #
-# They are not signed, so they are good for what this one node tells of its own disk, and for nothing else.
+# The records are unsigned, so they are only usable for queries that this node answers from its own disk.
 import hashlib
 import os
 import sqlite3
@@ -29,7 +29,7 @@ class Past:
                            ":run, :status, :last)", {"row": row, "kind": kind, **columns})
 
     def ran(self, signer, job, dues, status=OK, times_ms=(5, 100)):
-        """One result for a range of due times. times_ms: how late each started, and how long it took."""
+        """Adds one result for a range of due times. `times_ms` is the (start delay, duration) of each run."""
         (late_ms, took_ms), run = times_ms, hashlib.sha256(f"{signer} {job} {dues[0]}".encode()).digest()[:16]
         message = (field(2, run) + field(3, 1) + field(4, status) + field(6, dues[0] + late_ms) + field(7, dues[0] + late_ms + took_ms)
                    + field(8, 0 if status == OK else 2) + field(12, len(dues)) + field(14, 1) + field(15, bytes([1] * 32)))

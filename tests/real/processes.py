@@ -1,7 +1,6 @@
-# processes.py - what the tests know of running processes, and how none is left behind.
+# processes.py - inspects running processes and makes sure that none outlives a test.
 #
-# The test process is the reaper of all its descendants: whatever an agent started and lost comes back to
-# it, so everything can be ended by its id.
+# The test process is a child subreaper. Orphans of an agent are reparented to it, so all can be killed by pid.
 import contextlib
 import ctypes
 import glob
@@ -11,7 +10,7 @@ import time
 
 PR_SET_PDEATHSIG = 1
 PR_SET_CHILD_SUBREAPER = 36
-_HAS_LISTS = os.path.exists("/proc/thread-self/children")  # else every process is asked for its parent
+_HAS_LISTS = os.path.exists("/proc/thread-self/children")  # if false, scan all processes instead
 _libc = ctypes.CDLL(None, use_errno=True)
 
 
@@ -20,12 +19,12 @@ def become_reaper():
 
 
 def die_with_the_test():
-    """In a child between fork and exec: even when the test is killed, its agents do not outlive it."""
+    """Makes a child die with the test, even if the test is killed. Call between fork and exec."""
     _libc.prctl(PR_SET_PDEATHSIG, signal.SIGKILL, 0, 0, 0)
 
 
 def _status(pid):
-    """(state, parent) of a process, None when there is none."""
+    """Returns (state, parent pid) of a process, or None if it does not exist."""
     try:
         with open(f"/proc/{pid}/stat", encoding="latin-1") as file:
             fields = file.read().rpartition(")")[2].split()
@@ -87,14 +86,14 @@ def open_files_of(pid):
 
 
 def notes_on_open_files_of(pid):
-    """What the kernel says of each open file: its position, what an inotify watches and the like."""
+    """Returns the kernel's fdinfo text for each open file, which includes the offset and any inotify watches."""
     notes = []
     for name in os.listdir(f"/proc/{pid}/fdinfo"):
         try:
             with open(f"/proc/{pid}/fdinfo/{name}", encoding="ascii") as file:
                 notes.append(file.read())
         except OSError:
-            pass  # closed meanwhile
+            pass  # the file was closed in the meantime
     return notes
 
 
@@ -117,7 +116,7 @@ def send(pid, number):
 
 
 def end_descendants():
-    """Ends everything this process started, however deep, and buries it."""
+    """Kills and reaps all descendants of this process."""
     deadline = time.monotonic() + 20
     while time.monotonic() < deadline:
         running = [pid for pid in descendants_of(os.getpid()) if is_running(pid)]

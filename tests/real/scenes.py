@@ -1,4 +1,4 @@
-# scenes.py - fleets of real agents as people have them: a small one, empty, healthy and in trouble; and a large one.
+# scenes.py - realistic example fleets: a small one (empty, then healthy, then failing) and a large one.
 import subprocess
 import time
 
@@ -6,7 +6,7 @@ import fleet
 import network
 import served
 
-CUT_S = 6  # at least: else pi is not clearly older than its clone (TWIN_TIE_MS), and chance decides which is the copy
+CUT_S = 6  # minimum for pi to be clearly older than its clone (TWIN_TIE_MS); otherwise either may become passive
 JOBS = """katydid: 1
 defaults: {%s}
 jobs:
@@ -27,7 +27,7 @@ jobs:
 
 
 class Home:
-    """Each step goes on from the one before. `start(node, *options)` starts the agent of nas."""
+    """A small home fleet. Each step builds on the previous one. `start(node, *options)` starts the agent on nas."""
 
     def __init__(self, machines, start=fleet.Node.start):
         self.fleet, self.start = machines, start
@@ -45,7 +45,7 @@ class Home:
         self.pi, self.shed = (self.fleet.join(name, self.nas, "--label", "role=sensor", start=False) for name in ("pi", "shed"))
         for node in (self.pi, self.shed):
             node.start("--no-beacon")
-        fleet.wait_each([self.nas, self.pi, self.shed], self.sees_all_at_work, 60, "all take work")
+        fleet.wait_each([self.nas, self.pi, self.shed], self.sees_all_at_work, 60, "all nodes accept work")
         self.nas.run("apply", "-", stdin=JOBS % ("user: root" if fleet.USER else "", self.fleet.path("offline")))
         for job in ("report", "upload"):
             self.nas.run("run", job, "--wait")
@@ -53,7 +53,8 @@ class Home:
         self.nas.run("pause", "scrub")
 
     def make_troubled(self):
-        """shed dies; nas and pi lose each other, run and change the same jobs, and meet again; pi is cloned."""
+        """Kills shed, partitions nas from pi while both run and edit the same jobs, heals the partition and clones
+        pi."""
         nas, pi, clone = self.nas, self.pi, self.fleet.node("clone")
         fleet.wait_until(lambda: pi.status()["table_digest"] == nas.status()["table_digest"], 30, "pi has the jobs")
         self.shed.kill()
@@ -67,12 +68,12 @@ class Home:
         pi.run("set", "report", "--every", "20m")
         fleet.wait_until(lambda: time.monotonic() > cut_until and self.dues(nas) & self.dues(pi), 90, "both run the same due time")
         nas.run("rejoin", f"{pi.address}:{network.PORT + 2}")
-        fleet.wait_until(lambda: self.states(nas)["pi"] == "alive", 60, "they have met")
+        fleet.wait_until(lambda: self.states(nas)["pi"] == "alive", 60, "the nodes are connected")
         clone.start("--no-beacon", "--seed", f"{nas.address}:{network.PORT + 1}")
         with open(self.fleet.path("offline"), "w", encoding="utf-8"):
             nas.run("run", "upload", "--wait", status=fleet.FAILED)
         nas.run("notify", "add", "phone", f"http://{nas.address}:9/home", "--node", "nas", status=fleet.FAILED)
-        fleet.wait_until(lambda: any(found["matter"] == "clone" for found in nas.status()["findings"]), 60, "the clone is noticed")
+        fleet.wait_until(lambda: any(found["matter"] == "clone" for found in nas.status()["findings"]), 60, "the clone is detected")
 
     def dues(self, node):
         rows = (node.ask("runs", "check-door", status=None) or {}).get("items", [])
@@ -80,8 +81,8 @@ class Home:
 
 
 class Works:
-    """300 nodes and 10,000 jobs. Four agents run, since 300 with work are too much for two cores; 20 ran and died,
-    and the others were never started. Seven jobs have failed."""
+    """A fleet of 300 nodes and 10,000 jobs, seven of which have failed. Only four agents run, because two cores
+    cannot support 300. Another 20 ran and died, and the rest were never started."""
 
     NODE_COUNT, ALIVE_COUNT, DEAD_COUNT, JOB_COUNT = 300, 4, 20, 10_000
 
@@ -103,7 +104,7 @@ class Works:
         user = "user: root, " if fleet.USER else ""
         first.run("apply", "-", timeout=600, stdin="katydid: 1\njobs:\n" + "".join(
             f"  read-the-meter-of-line-{n}: {{every: {30 + n % 600}m, {user}shell: 'exit {int(n < 7)}'}}\n" for n in range(self.JOB_COUNT)))
-        fleet.wait_until(lambda: sum(node.status()["owned"] for node in nodes[:self.ALIVE_COUNT]) == self.JOB_COUNT, 300, "all are owned")
+        fleet.wait_until(lambda: sum(node.status()["owned"] for node in nodes[:self.ALIVE_COUNT]) == self.JOB_COUNT, 300, "all jobs have an owner")
         for n in range(60):
             first.run("run", f"read-the-meter-of-line-{n}", "--wait", status=None)
 

@@ -1,4 +1,5 @@
-# serf.py - how long as many agents of serf (Debian's package) take to see each other: what test_many.py compares with.
+# serf.py - measures how long Serf agents (Debian's package) take to discover each other, as a baseline for
+# test_many.py.
 import os
 import shutil
 import socket
@@ -8,8 +9,8 @@ import time
 import fleet
 import processes
 
-PROGRAM = shutil.which("serf")  # None: it is not installed
-SECONDS_MAX = 15  # what it has not done by then takes it minutes; they count as so long
+PROGRAM = shutil.which("serf")  # None if Serf is not installed
+SECONDS_MAX = 15  # cap on the measurement; if Serf has not converged by then, it takes minutes
 GOSSIP_PORT, RPC_PORT = 7946, 7373
 
 
@@ -18,7 +19,7 @@ def text(word):
 
 
 def request(command, number):
-    """In MessagePack; its command line would cost more than its agents."""
+    """Encodes a Serf RPC request in MessagePack. Running Serf's command line would cost more CPU than its agents."""
     return b"\x82" + text(b"Command") + text(command) + text(b"Seq") + bytes([number])
 
 
@@ -33,7 +34,7 @@ def count_alive(address):
 
 
 def start(address, seed, gate):
-    """It tries the seed as often as serf allows."""
+    """Starts a Serf agent that retries joining `seed` at the highest rate that Serf allows."""
     command = [PROGRAM, "agent", f"-node={address}", f"-bind={address}:{GOSSIP_PORT}", f"-rpc-addr={address}:{RPC_PORT}",
                f"-retry-join={seed}:{GOSSIP_PORT}", "-retry-interval=1s", "-log-level=err"]
     return subprocess.Popen(["/bin/sh", "-c", 'read -r _; exec "$@" </dev/null', "sh", *command], stdin=gate,

@@ -1,4 +1,4 @@
-# served.py - what an agent or `katydid web` serves over HTTP, as a client sees it.
+# served.py - HTTP client for the API served by an agent or by `katydid web`.
 import collections
 import datetime
 import fcntl
@@ -29,7 +29,7 @@ class Served:
         return socket.create_connection((self.host, self.port), PATIENCE_S)
 
     def open(self, path, body=None, headers=None, **parameters):
-        """The response, not read yet. A header that is None is left out."""
+        """Sends a request and returns the unread response. Headers whose value is None are omitted."""
         lines = {"Authorization": f"Bearer {self.token}", **(headers or {})}
         words = {name: json.dumps(value) if isinstance(value, bool) else value for name, value in parameters.items()}
         connection = http.client.HTTPConnection(self.host, self.port, timeout=PATIENCE_S)
@@ -62,7 +62,7 @@ def ms(text):
 
 
 def events(response):
-    """(name, data) of each server-sent event, as they come."""
+    """Yields (name, data) for each server-sent event as it arrives."""
     name = None
     for line in response:
         if line.startswith(b"event: "):
@@ -78,7 +78,8 @@ def by_agent(node, *options):
 
 
 def by_web(node, *options, terminal=None):
-    """`katydid web` beside a running agent; to be closed. `terminal`: a descriptor, of the one that controls it."""
+    """Starts `katydid web` for a running agent; the caller must close the result. `terminal` is the descriptor of
+    its controlling terminal."""
     def prepare():
         processes.die_with_the_test()
         if terminal is not None:
@@ -92,5 +93,5 @@ def by_web(node, *options, terminal=None):
         line = process.stdout.readline()
         assert line, "katydid web has ended"
         text += line
-    said = json.loads(text)
-    return Served(said["address"], said["token"], process)
+    output = json.loads(text)
+    return Served(output["address"], output["token"], process)

@@ -1,4 +1,4 @@
-# story.py - the frame of a real-daemon test: a fleet before it, its logs shown when it failed, nothing after it.
+# story.py - base class of tests with real agents: creates a fleet, prints its logs on failure and cleans up.
 import os
 import signal
 import sys
@@ -10,8 +10,8 @@ import network
 SKIPPED = 77
 
 
-class Story(unittest.TestCase):
-    """Has self.fleet. A subclass says with `network_kind` what its machines are plugged into."""
+class FleetCase(unittest.TestCase):
+    """Provides a new `self.fleet` for each test. Subclasses select the kind of network with `network_kind`."""
 
     network_kind = network.Loopback
 
@@ -40,17 +40,17 @@ class Story(unittest.TestCase):
 
 
 def _out_of_time(_signal, _frame):
-    raise TimeoutError("the time for this test is up")
+    raise TimeoutError("the test exceeded its time limit")
 
 
 def main():
-    """Runs the stories of the calling file. Exit: 0 passed, 77 all were skipped, 1 else."""
+    """Runs the tests of the calling file. Exits with 0 if they passed, 77 if all were skipped, and 1 otherwise."""
     if "KATYDID_TIME_LIMIT_S" in os.environ:
         signal.signal(signal.SIGALRM, _out_of_time)
         signal.alarm(int(os.environ["KATYDID_TIME_LIMIT_S"]))
     result = unittest.main(exit=False, verbosity=2).result
-    for story, reason in result.skipped:
-        print(f"skipped: {story.id()}: {reason}")
+    for case, reason in result.skipped:
+        print(f"skipped: {case.id()}: {reason}")
     if not result.wasSuccessful():
         sys.exit(1)
     sys.exit(SKIPPED if result.skipped and len(result.skipped) == result.testsRun else 0)

@@ -1,4 +1,5 @@
-# test_addresses.py - machines get other addresses under running agents: a lease, a tunnel, a network renumbered.
+# test_addresses.py - node addresses change while agents run, as with a new DHCP lease, a tunnel or a renumbered
+# network.
 import time
 
 import fleet
@@ -8,12 +9,12 @@ import trio
 
 
 def places(node):
-    """Where it reaches each member that it counts, by name."""
+    """Returns {member name: address} as seen by `node`."""
     return {member["name"]: member["address"].rpartition(":")[0]
             for member in node.ask("members")["items"] if member["state"] == "alive"}
 
 
-class Moving(story.Story):
+class AddressCase(story.FleetCase):
     network_kind = network.Namespaces
 
     def machine(self, name):
@@ -28,14 +29,14 @@ class Moving(story.Story):
         return node
 
     def found(self, nodes, wanted, seconds):
-        """Until all reach all where they are now. Returns how long that took, in seconds."""
+        """Waits until all nodes know each other's current addresses. Returns the time taken in seconds."""
         begun = time.monotonic()
-        fleet.wait_until(lambda: all(places(node) == wanted for node in nodes), seconds, f"all are found at {wanted}")
+        fleet.wait_until(lambda: all(places(node) == wanted for node in nodes), seconds, f"all nodes are reachable at {wanted}")
         return time.monotonic() - begun
 
 
-class Leases(Moving):
-    def test_moved_machines_go_on_as_one_fleet(self):
+class Leases(AddressCase):
+    def test_fleet_survives_address_changes(self):
         one = self.machine("one")
         one.init()
         one.start()
@@ -53,11 +54,11 @@ class Leases(Moving):
         took = self.found(nodes, {node.name: f"198.51.100.{node.index}" for node in nodes}, 60)
         self.report("a whole network renumbered, all found", round(took, 1), "s")
         dues = [due for due, _, _, _ in mark.starts()]
-        if took < 2:  # who is lost for longer is held dead, and then each part goes on
+        if took < 2:  # after a longer outage, nodes are declared dead and each partition runs the job
             self.assertEqual(len(dues), len(set(dues)), "no due time ran twice")
         for index in (1, 2, 3):
             self.fleet.network.readdress(index, f"2001:db8:1::{index}/64")
-        # A node that listens on IPv4 alone stays where it was: nothing is told of an address it does not have.
+        # A node that listens only on IPv4 must not advertise addresses that it does not listen on.
         self.assertEqual({line for node in nodes for line in node.status()["listen"]},
                          {f"198.51.100.{index}:5289" for index in (1, 2, 3)})
         for index in (1, 2, 3):
@@ -65,8 +66,8 @@ class Leases(Moving):
         self.found(nodes, {node.name: f"198.51.100.{node.index}" for node in nodes}, 60)
 
 
-class Lost(Moving):
-    def test_a_person_says_where_the_others_are(self):
+class LostPeers(AddressCase):
+    def test_operator_supplies_address_of_lost_peers(self):
         one = self.machine("one")
         one.init()
         one.start("--no-beacon")
@@ -76,16 +77,16 @@ class Lost(Moving):
         self.found([one, two], {"one": one.address, "two": two.address}, 30)
         for index in (1, 2):
             self.fleet.network.readdress(index, f"198.51.100.{index}/24")
-        fleet.wait_until(lambda: places(two) == {"two": "198.51.100.2"}, 60, "they have lost each other")
+        fleet.wait_until(lambda: places(two) == {"two": "198.51.100.2"}, 60, "the nodes have lost contact")
         answer = two.run("rejoin", "198.51.100.9", status=fleet.FAILED)
         self.assertIn("no node of this fleet answers at 198.51.100.9:5289", answer.stderr)
         self.assertIn("node one answers at 198.51.100.1:5289", two.run("rejoin", "198.51.100.1").stdout)
         self.found([one, two], {"one": "198.51.100.1", "two": "198.51.100.2"}, 30)
 
 
-class Named(Moving):
-    def test_a_name_is_followed_to_its_new_address(self):
-        # Both know the first by name alone, as a server at home whose address changes each night.
+class HostNames(AddressCase):
+    def test_host_name_is_resolved_again_after_address_change(self):
+        # Both nodes know the first one only by host name, like a home server with dynamic DNS.
         hosts = self.fleet.network.hosts(1), self.fleet.network.hosts(2)
         one, two = self.machine("one"), self.machine("two")
         self.name(hosts, "192.0.2.1")
@@ -114,10 +115,10 @@ class Named(Moving):
         self.assertEqual(one.status()["listen"], ["192.0.2.1:5289"])
         self.assertIn("--advertise home.example:", one.log_text())
         self.name([hosts], "203.0.113.9")
-        fleet.wait_until(lambda: one.status()["listen"] == ["203.0.113.9:5289"], 60, "its name is known")
+        fleet.wait_until(lambda: one.status()["listen"] == ["203.0.113.9:5289"], 60, "the host name is known")
 
 
-class Six(Moving):
+class Ipv6Only(AddressCase):
     def test_machines_without_ipv4_find_each_other(self):
         one, two = self.machine("one"), self.machine("two")
         for node in (one, two):
@@ -134,8 +135,8 @@ class Six(Moving):
         self.report("an IPv6 network renumbered, all found", round(took, 1), "s")
 
 
-class Early(Moving):
-    def test_an_agent_may_be_there_before_the_network(self):
+class LateNetwork(AddressCase):
+    def test_agent_starts_before_the_network_is_up(self):
         one = self.machine("one")
         one.init()
         self.fleet.network.readdress(1)
@@ -143,7 +144,7 @@ class Early(Moving):
         invited = one.run("invite")
         self.assertIn("--at ADDRESS", invited.stderr)
         self.fleet.network.readdress(1, "192.0.2.77/24")
-        fleet.wait_until(lambda: one.status()["listen"] == ["192.0.2.77:5289"], 30, "it has seen the network")
+        fleet.wait_until(lambda: one.status()["listen"] == ["192.0.2.77:5289"], 30, "the agent has detected the network")
         two = self.machine("two")
         refused = two.run("join", "-", "--name", "two", stdin=invited.stdout, status=fleet.FAILED)
         self.assertIn("--at ADDRESS", refused.stderr)
@@ -152,17 +153,17 @@ class Early(Moving):
         self.found([one, two], {"one": "192.0.2.77", "two": two.address}, 30)
 
 
-class Narrow(Moving):
-    def test_links_that_lose_large_packets_carry_a_fleet(self):
+class SmallMtu(AddressCase):
+    def test_fleet_works_across_an_mtu_black_hole(self):
         one = self.machine("one")
         one.init()
         self.fleet.network.narrow(1)
         one.start()
         two = self.join("two", one)
         self.found([one, two], {"one": one.address, "two": two.address}, 60)
-        for number in range(12):  # more than one small packet holds
+        for number in range(12):  # enough data to exceed one small packet
             one.add(f"job-{number}", "--every", "1h", "--note", "n" * 300, "--", "true")
-        fleet.wait_until(lambda: one.status()["table_digest"] == two.status()["table_digest"], 60, "all jobs are there")
+        fleet.wait_until(lambda: one.status()["table_digest"] == two.status()["table_digest"], 60, "all jobs are replicated")
         self.assertEqual(set(places(one)), {"one", "two"})
 
 

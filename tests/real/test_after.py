@@ -1,4 +1,4 @@
-# test_after.py - jobs that come after other jobs, with real agents: what they are told, and when they are not due.
+# test_after.py - job dependencies with real agents: what downstream jobs receive, and when they are not triggered.
 import fleet
 import history
 import story
@@ -8,7 +8,7 @@ TELL = ("echo cause=$KATYDID_CAUSE job=$KATYDID_UPSTREAM_JOB outcome=$KATYDID_UP
         "runs=$KATYDID_UPSTREAM_RUNS due=$KATYDID_UPSTREAM_DUE")
 
 
-class OneNode(story.Story):
+class OneNode(story.FleetCase):
     def setUp(self):
         self.node = self.fleet.first_node()
 
@@ -16,21 +16,21 @@ class OneNode(story.Story):
         return fleet.wait_until(lambda: len(self.node.ended(job, outcome)) >= count and self.node.ended(job, outcome),
                                 40, f"{count} of {job} are {outcome}")
 
-    def test_a_chain_runs_in_order_and_each_is_told_what_it_comes_after(self):
+    def test_chain_runs_in_order_and_each_job_gets_its_upstream_result(self):
         self.node.add("a", "--every", "30d", "--", "true")
         self.node.add("b", "--after", "a", "--shell", TELL)
         self.node.add("c", "--after", "b", "--shell", TELL)
         self.node.run("run", "a")
         self.wait_ends("c", 1)
-        told = dict(word.split("=", 1) for word in self.node.run("logs", "b").stdout.split())
+        reported = dict(word.split("=", 1) for word in self.node.run("logs", "b").stdout.split())
         upstream = self.node.ended("a", "ok")[0]
-        self.assertEqual((told["cause"], told["job"], told["outcome"]), ("after", "main/a", "ok"))
-        self.assertEqual(told["runs"], upstream["run"])
-        self.assertEqual(told["due"], "-")  # an order has no due time
+        self.assertEqual((reported["cause"], reported["job"], reported["outcome"]), ("after", "main/a", "ok"))
+        self.assertEqual(reported["runs"], upstream["run"])
+        self.assertEqual(reported["due"], "-")  # a manual run has no due time
         self.assertIn("job=main/b", self.node.run("logs", "c").stdout)
         self.assertIn("after a ok", self.node.run("why", "b").stdout)
 
-    def test_not_ok_and_ok_make_different_jobs_due(self):
+    def test_success_and_failure_trigger_different_jobs(self):
         self.node.add("a", "--every", "30d", "--shell", "exit 3")
         self.node.add("good", "--after", "a", "--", "true")
         self.node.add("bad", "--after", "a", "--outcome", "not-ok", "--shell", TELL)
@@ -41,17 +41,17 @@ class OneNode(story.Story):
         at = self.node.status()["time"]
         self.assertIn("the outcome of upstream job a was failed", self.node.run("why", "good", at, status=None).stdout)
 
-    def test_failures_of_one_instant_are_told_one_after_another(self):
+    def test_simultaneous_failures_trigger_one_run_each(self):
         self.node.add("alert", "--after", "*", "--outcome", "not-ok", "--shell", "sleep 2; echo $KATYDID_UPSTREAM_JOB")
         for name in ("one", "two", "three"):
             self.node.add(name, "--every", "30d", "--shell", "exit 1")
         for name in ("one", "two", "three"):
             self.node.run("run", name, status=None)
         rows = self.wait_ends("alert", 3)
-        told = sorted(self.node.run("logs", row["run"]).stdout.strip() for row in rows)
-        self.assertEqual(told, ["main/one", "main/three", "main/two"])
+        reported = sorted(self.node.run("logs", row["run"]).stdout.strip() for row in rows)
+        self.assertEqual(reported, ["main/one", "main/three", "main/two"])
 
-    def test_the_alert_hook_hears_of_every_failure_and_not_of_its_own(self):
+    def test_alert_hook_fires_for_every_failure_except_its_own(self):
         text = """katydid: 1
 jobs:
   alert:
@@ -74,7 +74,7 @@ jobs:
         self.assertEqual(len(rows), 2)
         self.assertEqual(len(self.node.ended("alert")), 2)
 
-    def test_a_join_waits_for_both_of_one_due_time(self):
+    def test_fan_in_waits_for_both_results_of_a_due_time(self):
         text = """katydid: 1
 defaults:
   zone: UTC
@@ -91,12 +91,12 @@ jobs:
 """ % TELL
         self.node.run("apply", *fleet.USER, "-", stdin=text)
         self.wait_ends("both", 2)
-        told = dict(word.split("=", 1) for word in self.node.run("logs", "both").stdout.split() if "=" in word)
-        self.assertEqual(told["job"], "main/a")  # the words after the first stand alone
+        reported = dict(word.split("=", 1) for word in self.node.run("logs", "both").stdout.split() if "=" in word)
+        self.assertEqual(reported["job"], "main/a")  # further upstream jobs are separate words, which are not parsed here
         dues = self.node.run("logs", "both").stdout.split("due=")[1].split()
         self.assertEqual(dues[0], dues[1])
 
-    def test_a_circle_is_refused_with_its_path(self):
+    def test_cycle_is_refused_with_its_path(self):
         self.node.add("a", "--every", "30d", "--", "true")
         self.node.add("b", "--after", "a", "--", "true")
         text = "katydid: 1\njobs:\n  a:\n    after: b\n    shell: \"true\"\n"
@@ -108,17 +108,17 @@ jobs:
         text = "katydid: 1\njobs:\n  c:\n    after: [b, c]\n    shell: \"true\"\n"
         self.assertIn("c -> c", self.node.run("apply", *fleet.USER, "-", stdin=text, status=fleet.FAILED).stderr)
 
-    def test_a_name_that_is_no_job_is_said(self):
+    def test_unknown_upstream_job_is_reported(self):
         self.node.add("a", "--every", "30d", "--", "true")
-        said = lambda *options: self.node.run("add", *options, *fleet.USER, "--", "true").stderr
-        self.assertIn("b comes after aa, and there is no such job yet", said("b", "--after", "a", "--after", "aa"))
-        self.assertEqual(said("c", "--after", "a"), "")
+        output = lambda *options: self.node.run("add", *options, *fleet.USER, "--", "true").stderr
+        self.assertIn("b depends on aa, but there is no such job yet", output("b", "--after", "a", "--after", "aa"))
+        self.assertEqual(output("c", "--after", "a"), "")
         text = "katydid: 1\njobs:\n  d: {after: e, shell: 'true'}\n  e: {after: x*, shell: 'true'}\n  f: {after: g, shell: 'true'}\n"
         answer = self.node.run("apply", *fleet.USER, "-", stdin=text)
         self.assertEqual(answer.stderr.count("no such job yet"), 1)
-        self.assertIn("f comes after g", answer.stderr)
+        self.assertIn("f depends on g", answer.stderr)
 
-    def test_check_shows_the_circles_of_a_file_and_hooks_are_none(self):
+    def test_check_reports_cycles_but_not_hooks(self):
         text = ("katydid: 1\njobs:\n"
                 "  a: {after: b, shell: 'true'}\n  b: {after: a, shell: 'true'}\n")
         self.assertIn("a -> b -> a", self.node.run("check", "-", stdin=text, status=fleet.FAILED).stderr)
@@ -137,8 +137,8 @@ jobs:
         self.assertEqual((len(self.node.ended("mail")), len(self.node.ended("page"))), (2, 2))
 
 
-class ThreeNodes(trio.Story):
-    def test_the_next_owner_runs_what_follows_when_the_first_dies(self):
+class ThreeNodes(trio.ThreeNodeCase):
+    def test_next_owner_runs_downstream_job_after_failover(self):
         node = self.nodes[0]
         node.add("a", "--every", "30d", "--shell", "sleep 4")
         node.add("b", "--after", "a", "--shell", TELL)
@@ -147,10 +147,10 @@ class ThreeNodes(trio.Story):
         self.owner_of("a")
         others[0].run("run", "a")
         owner.kill()
-        rows = fleet.wait_until(lambda: [row for row in others[0].runs("b", status=None) if row["outcome"] == "ok"], 60, "b came after a")
+        rows = fleet.wait_until(lambda: [row for row in others[0].runs("b", status=None) if row["outcome"] == "ok"], 60, "a triggered b")
         self.assertNotEqual(rows[0]["node"], owner.name)
 
-    def test_what_ends_on_one_machine_starts_what_follows_on_another(self):
+    def test_result_on_one_node_triggers_downstream_job_on_another(self):
         first, *others = self.nodes
         for number, (up, down) in enumerate(((others[0], first), (first, others[1]), (others[1], others[0]))):
             first.add(f"up-{number}", "--every", "30d", "--node", up.name, "--", "true")
@@ -158,7 +158,7 @@ class ThreeNodes(trio.Story):
             self.assertIs(self.owner_of(f"up-{number}"), up)
             self.assertIs(self.owner_of(f"down-{number}"), down)
             up.run("run", f"up-{number}")
-            rows = fleet.wait_until(lambda: up.ended(f"down-{number}", "ok"), 30, f"{down.name} heard of {up.name}")
+            rows = fleet.wait_until(lambda: up.ended(f"down-{number}", "ok"), 30, f"{down.name} received the result of {up.name}")
             self.assertEqual([row["node"] for row in rows], [down.name])
 
 

@@ -1,4 +1,4 @@
-# test_bad_input.py - nonsense from people and from the network: one clear line, and nothing stays behind.
+# test_bad_input.py - invalid input from users and the network gets a one-line error and leaves no state behind.
 import os
 import random
 import socket
@@ -12,7 +12,7 @@ import story
 FOR_EVER = ("--", "true")
 YAML_HEAD = "katydid: 1\njobs:\n"
 
-# What was typed, and a word the answer must contain.
+# Invalid command lines, each with a word that the error message must contain.
 BAD_COMMANDS = [
     (("add", "x", "--cron", "61 * * * *", *fleet.USER, *FOR_EVER), "0-59"),
     (("add", "x", "--cron", "* * * *", *fleet.USER, *FOR_EVER), "field"),
@@ -43,7 +43,7 @@ BAD_COMMANDS = [
     (("why", "nobody"), "nobody"),
 ]
 
-# A job file, and words the answer must contain.
+# Invalid job files, each with the words that the error message must contain.
 BAD_FILES = [
     (YAML_HEAD + "  x: {cron: */5 * * * *, user: root, run: [true]}\n", ("quote", "3")),
     (YAML_HEAD + "  x:\n    cron: */5 * * * *\n    run: ['true']\n", ("quote", "4")),
@@ -64,13 +64,13 @@ BAD_FILES = [
 ]
 
 
-class Nonsense(story.Story):
+class InvalidInput(story.FleetCase):
     def setUp(self):
         self.node = self.fleet.first_node()
         self.node.add("good", "--every", "30d", "--", "true")
 
     def check_line(self, answer, words):
-        """One line, that says what, on stderr; nothing was done."""
+        """Asserts that the command printed only a one-line error on stderr that contains `words`."""
         lines = answer.stderr.splitlines()
         self.assertIn(answer.returncode, (fleet.FAILED, fleet.USAGE, fleet.NOT_FOUND), answer.stderr)
         self.assertEqual(len(lines), 1, answer.stderr)
@@ -78,14 +78,14 @@ class Nonsense(story.Story):
         self.assertTrue(lines[0].isprintable(), lines[0])
         self.assertEqual([word for word in words if word not in lines[0]], [], lines[0])
 
-    def check_unharmed(self):
+    def check_healthy(self):
         self.assertEqual([job["name"] for job in self.node.ask("jobs")], ["good"])
 
     def test_commands_are_refused_in_one_line(self):
         for arguments, word in BAD_COMMANDS:
             with self.subTest(arguments=arguments):
                 self.check_line(self.node.run(*arguments, status=None), [word])
-        self.check_unharmed()
+        self.check_healthy()
 
     def test_files_are_refused_with_line_and_column(self):
         for text, words in BAD_FILES:
@@ -94,9 +94,9 @@ class Nonsense(story.Story):
         with open(self.fleet.path("noise.yaml"), "wb") as file:
             file.write(random.Random(1).randbytes(100000))
         self.check_line(self.node.run("apply", self.fleet.path("noise.yaml"), status=None), [])
-        self.check_unharmed()
+        self.check_healthy()
 
-    def test_tokens_that_are_none_are_refused_before_the_network(self):
+    def test_invalid_tokens_are_refused_before_connecting(self):
         other = self.fleet.node("other")
         for token in ("", "hello", "a" * 100, "a" * 100000, "\x1b[31m"):
             with self.subTest(token=token[:20]):
@@ -105,8 +105,8 @@ class Nonsense(story.Story):
         self.assertIn(answer.returncode, (fleet.FAILED, fleet.USAGE))
 
 
-class Noise(story.Story):
-    """What a port scanner, a broken client or a stranger sends."""
+class GarbageTraffic(story.FleetCase):
+    """Sends the kind of traffic that port scanners, broken clients and attackers produce."""
 
     def setUp(self):
         self.node = self.fleet.first_node()
@@ -128,13 +128,13 @@ class Noise(story.Story):
         for i in range(number):
             try:
                 with self.call() as stream:
-                    # A frame that claims four gigabytes, noise, or nothing at all.
+                    # Send a frame header that claims 4 GB, random bytes, or nothing.
                     stream.sendall((b"\xff" * 200, self.noise(300), b"")[i % 3])
                     if i % 3:
                         stream.shutdown(socket.SHUT_WR)
                         stream.recv(1000)
             except OSError:
-                pass  # it was cut off, and rightly
+                pass  # the agent closed the connection, as it should
 
     def send_control(self, number):
         path = os.path.join(self.node.directory, "control")
@@ -155,24 +155,24 @@ class Noise(story.Story):
         self.send_streams(number // 4)
         self.send_control(number // 4)
 
-    def test_noise_leaves_nothing_behind(self):
+    def test_garbage_traffic_leaks_no_resources(self):
         self.node.add("tick", "--every", "1s", "--", "true")
         number = fleet.count(250, 1000)
         pid = self.node.network_process()
-        self.bombard(number)  # caches and pools fill once
-        fleet.wait_until(lambda: self.node.ended("tick", "ok"), 30, "it goes on ticking")
+        self.bombard(number)  # warm up caches and pools
+        fleet.wait_until(lambda: self.node.ended("tick", "ok"), 30, "the periodic job keeps running")
         files, runner_files = processes.open_files_of(pid), processes.open_files_of(self.node.runner)
         resident = processes.resident_bytes_of(pid)
         self.bombard(number)
         fleet.wait_until(lambda: processes.open_files_of(pid) <= files, 30,
-                         f"from {files} descriptors back to as many")
+                         f"the descriptor count returns to {files}")
         grown = processes.resident_bytes_of(pid) - resident
         self.assertLessEqual(processes.open_files_of(self.node.runner), runner_files)
         self.assertLess(grown, 8 << 20)
-        self.assertEqual(self.node.find_network_process(), pid, "it never died")
+        self.assertEqual(self.node.find_network_process(), pid, "the process never restarted")
         self.report("memory kept after as many bad inputs again", grown, "bytes", "0")
 
-    def test_slow_callers_do_not_keep_others_out(self):
+    def test_slow_clients_do_not_block_others(self):
         pid = self.node.network_process()
         files = processes.open_files_of(pid)
         slow = []

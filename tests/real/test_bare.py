@@ -1,6 +1,6 @@
-# test_bare.py - machines that have next to nothing, as containers and small devices do: it works, or says one line.
+# test_bare.py - on minimal systems such as containers and small devices, katydid works or prints a one-line error.
 #
-# Each command gets a mount namespace of its own, in which / is read-only and /etc and the time zones are empty.
+# Each command gets its own mount namespace, in which / is read-only and /etc and the zoneinfo directory are empty.
 import os
 import signal
 import unittest
@@ -9,7 +9,7 @@ import fleet
 import processes
 import story
 
-NOBODY = "54321"  # has no line in any passwd
+NOBODY = "54321"  # a uid with no passwd entry
 STRIP = """set -e
 mount --bind "$1" "$1"
 mount -o remount,bind,ro /
@@ -24,8 +24,8 @@ AS_NOBODY = [*NO_CAPABILITIES, f"--reuid={NOBODY}", f"--regid={NOBODY}", "--clea
 AS_FIRST_PROCESS = ["unshare", "--pid", "--kill-child", "--mount-proc"]
 
 
-@unittest.skipIf(os.geteuid() != 0, "only root makes mount namespaces")
-class Bare(story.Story):
+@unittest.skipIf(os.geteuid() != 0, "mount namespaces require root")
+class MinimalSystem(story.FleetCase):
     def bare_node(self, rights, passwd=""):
         os.mkdir(self.fleet.path("etc"))
         with open(self.fleet.path("etc/passwd"), "w", encoding="ascii") as file:
@@ -36,7 +36,7 @@ class Bare(story.Story):
         node.command = lambda *words: [*node.prefix, "--dir", node.directory, *words]
         return node
 
-    def let_nobody_in(self):
+    def allow_unnamed_user(self):
         os.chown(self.fleet.folder, int(NOBODY), int(NOBODY))
 
     def output_of(self, node, name, line, *user):
@@ -44,8 +44,8 @@ class Bare(story.Story):
         node.run("run", name, "--wait")
         return node.run("logs", name).stdout
 
-    def test_a_number_without_a_name_is_the_first_process(self):
-        self.let_nobody_in()
+    def test_agent_runs_as_pid_1_with_an_unnamed_uid(self):
+        self.allow_unnamed_user()
         node = self.bare_node(AS_NOBODY)
         node.init()
         plain, node.prefix = node.prefix, [*AS_FIRST_PROCESS, *node.prefix]
@@ -62,27 +62,28 @@ class Bare(story.Story):
         processes.send(first, signal.SIGTERM)
         self.assertEqual(node.agent.wait(30 * fleet.PATIENCE), 0)
 
-    def test_root_without_capabilities_or_a_name_is_root_and_nobody_else(self):
+    def test_root_without_capabilities_or_passwd_entry_runs_only_root_jobs(self):
         node = self.bare_node(NO_CAPABILITIES, "katydid:x:999:999::/:/bin/false\nanna:x:1000:1000::/:/bin/sh\n")
         node.init()
         node.start()
         self.assertEqual(self.output_of(node, "who", "id -u", "--user", "root"), "0\n")
-        for user in ("anna", "0"):  # a policy that keeps jobs from root knows it by one name
+        # Root must have a single name, so that a policy that forbids root cannot be bypassed
+        for user in ("anna", "0"):
             node.run("add", f"as{user}", "--at", "in 5h", "--user", user, "--", "true")
             self.assertEqual(node.ask("run", f"as{user}", "--wait", status=None)["outcome"], "failed")
 
-    def test_who_has_no_home_is_told_what_to_type(self):
+    def test_missing_home_directory_error_suggests_a_fix(self):
         node = self.bare_node(AS_NOBODY)
         self.fleet.environment = {name: value for name, value in self.fleet.environment.items()
                                   if name not in ("HOME", "KATYDID_KEYS")}
         node.command = lambda *words: [*node.prefix, *words]
         self.assertRegex(node.run("init", status=fleet.FAILED).stderr, r"\A.*--dir.*\n\Z")
-        self.let_nobody_in()
+        self.allow_unnamed_user()
         self.assertRegex(node.run("init", "--dir", node.directory, status=fleet.FAILED).stderr, r"\A.*--keys.*\n\Z")
         node.run("init", "--dir", node.directory, "--keys", self.fleet.keys)
 
-    @unittest.skipUnless(os.environ.get("KATYDID_FULL") == "1", "sanitizers need more, and it makes a cgroup")
-    def test_in_64_megabytes_a_greedy_job_ends_and_the_agent_does_not(self):
+    @unittest.skipUnless(os.environ.get("KATYDID_FULL") == "1", "needs a build without sanitizers and permission to create a cgroup")
+    def test_agent_survives_a_job_that_exhausts_64_mb(self):
         folder, limit = next(((top, name) for top, name in (("/sys/fs/cgroup/memory", "memory.limit_in_bytes"),
                                                             ("/sys/fs/cgroup", "memory.max"))
                               if os.path.exists(f"{top}/cgroup.procs")), (None, None))

@@ -1,4 +1,4 @@
-# test_command_line.py - the commands of a person, each against a real agent: files, edits, keys, what is printed.
+# test_command_line.py - CLI commands against a real agent: job files, edits, keys and output.
 import json
 import os
 import re
@@ -16,7 +16,7 @@ jobs:
 """
 
 
-class CommandLine(story.Story):
+class CommandLine(story.FleetCase):
     def setUp(self):
         self.one = self.fleet.first_node()
 
@@ -30,7 +30,7 @@ class CommandLine(story.Story):
         return self.one.ask("apply", self.write("jobs.yaml", text), *options, status=status)
 
     def edit(self, job, script, status=fleet.DONE):
-        """Edits with a shell script that gets the file's name."""
+        """Runs `katydid edit` with a shell script as the editor. The script gets the file name as its argument."""
         editor = self.write("editor", f"#!/bin/sh\nset -e\n{script}\n")
         os.chmod(editor, 0o755)
         self.fleet.environment["EDITOR"] = editor
@@ -38,7 +38,7 @@ class CommandLine(story.Story):
 
     # ---- job files ----
 
-    def test_what_was_applied_is_found_unchanged_and_changes_are_shown(self):
+    def test_apply_is_idempotent_and_shows_changes(self):
         self.assertEqual(self.apply(FIRST, "--dry-run")["added"], ["nightly", "tick", "lab/probe"])
         self.assertEqual(self.one.ask("jobs"), [])
         self.apply(FIRST)
@@ -51,7 +51,7 @@ class CommandLine(story.Story):
         job = self.one.ask("show", "nightly")
         self.assertEqual((job["version"], job["life"]), (2, 1))
 
-    def test_the_export_of_a_table_is_the_table(self):
+    def test_export_round_trips(self):
         self.apply(FIRST)
         exported = self.one.run("export").stdout
         self.assertEqual(re.findall(r"^  (\S+):$", exported, re.MULTILINE), ["lab/probe", "nightly", "tick"])
@@ -66,7 +66,7 @@ class CommandLine(story.Story):
         job, = self.one.ask("jobs")
         self.assertEqual((job["node"], job["owner"]), ("one", "one"))
 
-    def test_nothing_is_amiss_directly_after_apply(self):
+    def test_status_is_clean_directly_after_apply(self):
         jobs = "".join(f"  each-{i}: {{every: 30d, zone: {zone}, run: ['true']}}\n"
                        f"  calendar-{i}: {{cron: '0 3 1 1 *', zone: {zone}, run: ['true']}}\n"
                        for i, zone in enumerate(("Europe/Berlin", "Asia/Tokyo", "America/Lima", "UTC")))
@@ -85,27 +85,27 @@ class CommandLine(story.Story):
         self.assertEqual([job["name"] for job in self.one.ask("jobs")], ["lab/probe", "tick"])
         self.assertEqual(self.apply(FIRST)["added"], ["nightly"])
 
-    def test_a_job_renamed_in_its_file_is_told_to_be_two(self):
+    def test_job_renamed_in_file_is_reported_as_duplicate(self):
         jobs = "katydid: 1\njobs:\n  %s: {cron: '0 2 * * *', zone: UTC, shell: 'true'}\n  other: {every: 1h, shell: 'false'}\n"
         user = fleet.USER or ["--user", os.environ["USER"]]
         self.assertEqual(self.one.run("apply", "-", *user, stdin=jobs % "backup").stderr, "")
         answer = self.one.run("apply", "-", *user, stdin=jobs % "backup-nas")
-        self.assertIn("backup does what backup-nas does and is not in the files", answer.stderr)
+        self.assertIn("backup duplicates backup-nas and is not in the files", answer.stderr)
         self.one.run("rm", "backup")
         self.assertEqual(self.one.run("apply", "-", *user, stdin=jobs % "backup-nas").stderr, "")
 
-    def test_a_job_that_many_new_ones_are_like_is_told_of_once(self):
+    def test_similar_job_warning_is_printed_once(self):
         job = "  %s: {every: 1000d, shell: 'true'}\n"
         user = fleet.USER or ["--user", os.environ["USER"]]
         self.one.run("apply", "-", *user, stdin="katydid: 1\njobs:\n" + job % "old")
         answer = self.one.run("apply", "-", *user, stdin="katydid: 1\njobs:\n" + "".join(job % name for name in "abc"))
-        self.assertEqual(answer.stderr.count("old does what"), 1)
+        self.assertEqual(answer.stderr.count("old duplicates"), 1)
 
     def test_one_bad_job_stops_the_whole_file(self):
         self.apply(FIRST + '  bad: {cron: "61 * * * *", run: [x]}\n', status=fleet.FAILED)
         self.assertEqual(self.one.ask("jobs"), [])
 
-    def test_what_lies_in_a_blackout_is_marked_where_times_are_shown(self):
+    def test_due_times_in_a_blackout_are_marked(self):
         added = self.one.run("add", "day", "--cron", "0 12 * * *", "--blackout", "0 8 * * MON-FRI for 10h",
                              "--zone", "UTC", *fleet.USER, "--", "true").stdout
         shown = self.one.run("next", "day", "--count", "7").stdout
@@ -116,15 +116,15 @@ class CommandLine(story.Story):
         self.assertIn("first outside a blackout: Sat 2027-01-09 12:00:00 UTC", monday)
         self.assertEqual(len(self.one.ask("next", "day", "--count", "7")), 7)
 
-    def test_a_job_that_is_never_due_is_said(self):
+    def test_job_that_is_never_due_gets_a_warning(self):
         text = ("katydid: 1\njobs:\n  old: {at: '2020-02-02T02:02Z', user: nobody, shell: a}\n"
                 "  over: {every: 1h, not_after: '2020-02-02T02:02Z', user: nobody, shell: a}\n")
-        said = self.one.run("apply", self.write("old.yaml", text)).stderr
-        self.assertIn("old is never due any more: every time it names has passed", said)
-        self.assertIn("over is never due any more: the time of `not_after` has passed", said)
-        said = self.one.run("add", "over2", "--every", "1h", "--not-after", "2020-02-02T02:02Z", *fleet.USER, "--", "true",
+        output = self.one.run("apply", self.write("old.yaml", text)).stderr
+        self.assertIn("old will never be due: all of its scheduled times have passed", output)
+        self.assertIn("over will never be due: the time of `not_after` has passed", output)
+        output = self.one.run("add", "over2", "--every", "1h", "--not-after", "2020-02-02T02:02Z", *fleet.USER, "--", "true",
                             status=fleet.FAILED).stderr
-        self.assertIn("the time of `--not-after` has passed", said)
+        self.assertIn("the time of `--not-after` has passed", output)
 
     # ---- add ----
 
@@ -132,7 +132,7 @@ class CommandLine(story.Story):
         self.one.add(name, "--every", "1h", "--zone", "UTC", *options, "--", "true")
         return self.one.ask("show", name)["definition"]["yaml"]
 
-    def test_every_time_of_add_may_be_said_in_words(self):
+    def test_add_accepts_times_in_words(self):
         yaml = self.added("a", "--not-before", "in 12s", "--not-after", "2100-01-01", "--blackout", "tomorrow 22:00 until 06:00",
                           "--blackout", "tomorrow for 2h", "--blackout", "0 8 * * MON-FRI for 10h")
         self.assertRegex(yaml, r'not_before: "?\d{4}-\d\d-\d\dT')
@@ -140,7 +140,7 @@ class CommandLine(story.Story):
         self.assertRegex(yaml, r"T22:00\S* until \S+T06:00|from: \S+T22:00\S*, until: \S+T06:00")
         self.assertIn("0 8 * * MON-FRI", yaml)
 
-    def test_what_is_caught_up_may_be_spread(self):
+    def test_catch_up_runs_can_be_spread(self):
         self.assertIn("catch_up: {run: all, within: 6h, spread: 10m}",
                       self.added("a", "--catch-up", "all:6h", "--catch-up-spread", "10m"))
         self.assertIn("spread: 10m", self.added("b", "--catch-up-spread", "10m"))
@@ -152,9 +152,9 @@ class CommandLine(story.Story):
                               (("--expires", "5m"), "--expires: this limit requires `--at`"),
                               (("--catch-up-spread", "soon"), "--catch-up: `soon`"),
                               (("--blackout", "0 8 * * for 1h"), "--blackout: column 8: too few fields"),
-                              (("--stdin", "event"), "`--stdin event` goes with an event trigger")):
-            said = self.one.run("add", "x", "--every", "5m", *options, *fleet.USER, "--", "true", status=fleet.USAGE).stderr
-            self.assertIn(what, said)
+                              (("--stdin", "event"), "`--stdin event` requires an event trigger")):
+            output = self.one.run("add", "x", "--every", "5m", *options, *fleet.USER, "--", "true", status=fleet.USAGE).stderr
+            self.assertIn(what, output)
 
     # ---- edit ----
 
@@ -170,7 +170,7 @@ class CommandLine(story.Story):
         self.assertIn("unchanged tick", self.edit("tick", "true").stdout)
         self.assertEqual(self.one.ask("show", "tick")["version"], 2)
 
-    def test_an_edit_that_somebody_else_overtook_is_refused_and_kept(self):
+    def test_concurrent_edit_is_refused_and_saved(self):
         self.apply(FIRST)
         other = self.write("other.yaml", FIRST.replace("times: 2", "times: 3"))
         overtake = " ".join(self.one.command("apply", other))
@@ -182,16 +182,16 @@ class CommandLine(story.Story):
         os.unlink(kept)
         self.assertIn("times: 3", self.one.ask("show", "tick")["definition"]["yaml"])
 
-    def test_an_edit_that_is_no_job_changes_nothing(self):
+    def test_invalid_edit_changes_nothing(self):
         self.apply(FIRST)
         answer = self.edit("tick", "sed -i 's/every/evry/' $1", status=fleet.FAILED)
         self.assertIn("did you mean `every`?", answer.stderr)
         os.unlink(answer.stderr.split(":")[1].strip())
         self.assertEqual(self.one.ask("show", "tick")["version"], 1)
 
-    # ---- names that come back ----
+    # ---- reused job names ----
 
-    def test_a_deleted_name_begins_a_new_life(self):
+    def test_reused_name_starts_a_new_incarnation(self):
         self.one.add("again", "--every", "1h", "--", "true")
         self.one.run("rm", "again")
         self.one.run("show", "again", status=fleet.NOT_FOUND)
@@ -199,7 +199,7 @@ class CommandLine(story.Story):
         self.assertEqual(self.one.ask("show", "again")["life"], 3)
         self.one.run("add", "again", "--every", "1h", *fleet.USER, "--", "true", status=fleet.FAILED)
 
-    def test_a_job_nobody_may_run_is_taken_and_said(self):
+    def test_job_that_no_node_may_run_is_accepted_with_a_warning(self):
         answer = self.one.run("add", "far", "--every", "1h", "--node", "elsewhere", *fleet.USER, "--", "true")
         self.assertIn("no eligible node: elsewhere is not in the fleet", answer.stderr)
         self.assertIn("no eligible node", self.one.ask("show", "far")["problem"])
@@ -219,7 +219,7 @@ class CommandLine(story.Story):
         answer = self.one.run("--operator", key, "resume", "lab/probe", status=fleet.FAILED)
         self.assertIn(f"chmod 600 {key}", answer.stderr)
 
-    def test_without_the_root_key_nobody_becomes_operator(self):
+    def test_granting_an_operator_key_requires_the_root_key(self):
         os.rename(os.path.join(self.fleet.keys, "root.key"), self.fleet.path("stick"))
         dora = self.fleet.path("dora.key")
         request = self.one.run("key", "request", "dora", "--out", dora).stdout
@@ -228,9 +228,9 @@ class CommandLine(story.Story):
         self.one.run("key", "grant", "-", "--root", self.fleet.path("stick"), stdin=request)
         self.one.run("--operator", dora, "add", "hers", "--every", "1h", *fleet.USER, "--", "true")
 
-    # ---- looking ----
+    # ---- inspection ----
 
-    def test_next_of_a_job_is_what_the_agent_will_do(self):
+    def test_next_matches_the_agents_schedule(self):
         self.apply(FIRST)
         times = self.one.ask("next", "tick", "--count", "3")
         self.assertEqual(len(times), 3)
@@ -242,7 +242,7 @@ class CommandLine(story.Story):
     def test_a_log_is_followed_to_its_end(self):
         self.one.add("slow", "--every", "1h", "--shell", "for i in 1 2 3; do echo $i; sleep 0.5; done")
         self.one.run("run", "slow")
-        fleet.wait_until(lambda: self.one.ask("jobs")[0]["running"], 10, "it runs")
+        fleet.wait_until(lambda: self.one.ask("jobs")[0]["running"], 10, "the job runs")
         started = time.monotonic()
         self.assertEqual(self.one.run("logs", "slow", "--follow").stdout, "1\n2\n3\n")
         self.assertGreater(time.monotonic() - started, 0.3)
@@ -251,7 +251,7 @@ class CommandLine(story.Story):
         lines = [json.loads(line) for line in self.one.run("--json", "logs", run).stdout.splitlines()]
         self.assertEqual("".join(line["data"] for line in lines), "1\n2\n3\n")
 
-    def test_run_and_wait_says_how_it_ended(self):
+    def test_run_wait_reports_the_outcome(self):
         self.one.add("good", "--every", "1h", "--", "true")
         self.one.add("bad", "--every", "1h", "--shell", "exit 7")
         self.assertEqual(self.one.ask("run", "good", "--wait")["outcome"], "ok")
@@ -262,23 +262,23 @@ class CommandLine(story.Story):
         self.one.run("run", "good", status=fleet.FAILED)
         self.one.run("run", "nothing", status=fleet.NOT_FOUND)
 
-    def test_why_tells_due_times_from_others(self):
+    def test_why_distinguishes_due_times_from_other_times(self):
         self.one.add("good", "--every", "1h", "--", "true")
         self.one.run("run", "good", "--wait")
-        told = self.one.ask("why", "good")
-        self.assertEqual((told["outcome"], told["node"]), ("ok", "one"))
-        self.assertTrue(any("started" in line["what"] for line in told["story"]))
+        reported = self.one.ask("why", "good")
+        self.assertEqual((reported["outcome"], reported["node"]), ("ok", "one"))
+        self.assertTrue(any("started" in line["what"] for line in reported["story"]))
         self.assertFalse(self.one.ask("why", "good", "2020-02-02T02:02")["is_due"])
         self.one.run("why", "nothing", status=fleet.NOT_FOUND)
 
-    def test_a_pause_with_an_end_ends(self):
+    def test_timed_pause_expires(self):
         self.one.add("beat", "--every", "1s", "--", "true")
-        self.assertNotIn("no time at all", self.one.run("pause", "beat", "--for", "5x", status=fleet.USAGE).stderr)
+        self.assertNotIn("must be greater than 0", self.one.run("pause", "beat", "--for", "5x", status=fleet.USAGE).stderr)
         self.one.run("pause", "beat", "--for", "2s", "--note", "a short one")
         self.assertEqual(self.one.ask("show", "beat")["pauses"][0]["note"], "a short one")
         fleet.wait_until(lambda: not self.one.ask("show", "beat")["paused"], 20, "the pause ends")
 
-    def test_what_apply_did_not_do_is_told_as_such(self):
+    def test_apply_reports_changes_it_did_not_make(self):
         self.apply(FIRST)
         one_less = self.write("less.yaml", FIRST.replace("  tick: {", "  tock: {"))
         answer = self.one.run("apply", one_less, "--prune", status=fleet.FAILED)
@@ -288,7 +288,7 @@ class CommandLine(story.Story):
 
     def test_due_times_of_one_table_all_show_seconds_or_none_does(self):
         self.one.add("beat", "--every", "1s", "--", "true")
-        fleet.wait_until(lambda: len(self.one.runs("beat")) >= 2, 20, "it beats, and not on the minute alone")
+        fleet.wait_until(lambda: len(self.one.runs("beat")) >= 2, 20, "the job has runs that are not on the minute")
         shown = self.one.run("runs", "beat", "--limit", "100").stdout
         self.assertEqual(re.findall(r"^\w+ \d\d:\d\d (?=\W)", shown, re.MULTILINE), [], shown)
 
@@ -296,7 +296,7 @@ class CommandLine(story.Story):
         answer = self.one.run("add", "s", "--every", "1h", *fleet.USER, "--env", "DB_PASSWORD=x", "--", "true")
         self.assertIn("`password`", answer.stderr)
 
-    def test_a_run_that_wrote_nothing_is_told_apart_from_no_run(self):
+    def test_empty_output_is_distinguished_from_no_run(self):
         self.one.add("still", "--every", "1h", "--", "true")
         self.one.run("run", "still", "--wait")
         answer = self.one.run("logs", "still")
@@ -306,22 +306,22 @@ class CommandLine(story.Story):
         answer = self.one.run("key", "request", "bert", "--out", self.one.operator("anna"), status=fleet.FAILED)
         self.assertIn("never overwritten", answer.stderr)
 
-    def test_the_status_tells_what_is_stored(self):
+    def test_status_reports_storage_use(self):
         before = self.one.ask("status")
         self.one.add("good", "--every", "1h", "--", "true")
         after = self.one.ask("status")
         self.assertEqual(after["records"], before["records"] + 1)
-        self.assertGreater(after["stored_bytes"], 1 << 20)  # the ballast alone
+        self.assertGreater(after["stored_bytes"], 1 << 20)  # the reserved disk space alone is this large
 
-    # ---- going ----
+    # ---- leaving the fleet ----
 
-    def test_a_node_that_leaves_takes_its_directory_along(self):
+    def test_leave_removes_the_node_directory(self):
         self.one.run("leave", "--erase")
         self.assertFalse(os.path.exists(self.one.directory))
         self.one.run("jobs", status=fleet.NO_AGENT)
 
 
-class Keys(story.Story):
+class Keys(story.FleetCase):
     def test_sealed_keys_open_with_their_passphrase_only(self):
         one = self.fleet.node("one")
         self.fleet.environment["KATYDID_PASSPHRASE"] = "correct horse"
@@ -341,7 +341,7 @@ class Keys(story.Story):
             self.assertEqual(os.stat(path).st_mode & 0o777, mode, path)
         one.run("init", status=fleet.FAILED)
         two = self.fleet.node("two")
-        two.run("init", status=fleet.FAILED)  # the same place for keys: none are lost
+        two.run("init", status=fleet.FAILED)  # the key directory is shared, and its keys must not be overwritten
         one.start()
         self.assertEqual(one.ask("status", status=None)["fleet_name"], "home")
         self.assertEqual(one.ask("members")["items"][0]["labels"], {"role": "storage"})

@@ -1,4 +1,4 @@
-# test_completion.py - the tab key in real shells on a real terminal; in zsh and fish where this machine has them.
+# test_completion.py - tab completion in real shells on a real terminal. Tests zsh and fish if they are installed.
 import os
 import shlex
 import shutil
@@ -7,13 +7,13 @@ import subprocess
 import fleet
 import story
 
-# Shell: (how it is started, what makes it complete).
+# Maps each shell to (start command, command that enables completion).
 SHELLS = {
     "bash": ("bash --norc", "source <(katydid completion bash)"),
     "zsh": ("zsh -f", "autoload -U compinit; compinit -D -u; source <(katydid completion zsh)"),
     "fish": ("fish --no-config", "set fish_autosuggestion_enabled 0; katydid completion fish | source"),
 }
-# What is typed, and what the tab key adds.
+# Pairs of typed text and the completion that Tab should add.
 LINES = (
     ("timel", "ine"),
     ("--json --dir node timel", "ine"),
@@ -32,7 +32,7 @@ LINES = (
 )
 
 
-class Completion(story.Story):
+class Completion(story.FleetCase):
     def setUp(self):
         one = self.fleet.first_node()
         for name in ("nightly", "lab/probe"):
@@ -71,10 +71,10 @@ class Completion(story.Story):
     def test_bash_completes_commands_options_values_names_and_files(self):
         self.check("bash")
 
-    def test_zsh_does(self):
+    def test_zsh_completes(self):
         self.check("zsh")
 
-    def test_fish_does(self):
+    def test_fish_completes(self):
         self.check("fish")
 
 

@@ -1,4 +1,5 @@
-# test_crontab_machine.py - the crontabs of a machine become its jobs: its name, its zone, its cron, its old lines.
+# test_crontab_machine.py - imports a host's crontabs as jobs: node name, time zone, cron variant and disabling the old
+# lines.
 import concurrent.futures
 import json
 import os
@@ -11,7 +12,7 @@ import fleet
 import processes
 import story
 
-# /etc and /usr/sbin can be changed, and there are no units and no spools, for those alone who enter.
+# Sets up a private mount namespace with writable /etc and /usr/sbin, and with no systemd units or cron spools.
 PRIVATE = """set -e; mount -t tmpfs none "$1"; mount -t tmpfs none /var/spool; [ ! -d /lib/systemd/system ] || mount -t tmpfs none /lib/systemd/system
 for top in /etc /usr/sbin; do
     mkdir -p "$1$top/up" "$1$top/work"
@@ -23,7 +24,7 @@ SPOOL = "/var/spool/cron/crontabs"
 BERLIN = "/usr/share/zoneinfo/Europe/Berlin"
 
 
-class Machine(story.Story):
+class Machine(story.FleetCase):
     def setUp(self):
         os.mkdir(self.fleet.path("private"))
         holder = subprocess.Popen(["unshare", "--mount", "sh", "-c", PRIVATE, "sh", self.fleet.path("private")],
@@ -57,7 +58,7 @@ class Machine(story.Story):
         self.node.init()
         self.node.start()
 
-    def test_a_command_finds_what_it_found_under_cron(self):
+    def test_command_gets_the_same_environment_as_under_cron(self):
         self.start()
         self.put("/etc/environment", 'export PROXY="a b"\nPATH=/of/the/session\n')
         self.put("/etc/security/limits.d/files.conf", "# more\nroot - nofile 4096\n")
@@ -70,7 +71,7 @@ class Machine(story.Story):
         self.assertEqual(self.node.run("logs", "one.root.echo").stdout,
                          "/usr|/usr|/bin/bash|ops@example.org|/usr/bin:/bin|C|a b|bash\n")
         done = self.imported("-", "--user", "daemon", stdin="HOME=/no/such\n@daily sudo -n true\n")
-        self.assertRegex(done.stderr, "(?s)-:2: its home /no/such is missing.*sudo works")
+        self.assertRegex(done.stderr, "(?s)-:2: home directory /no/such is missing.*sudo in these jobs")
         if os.path.isdir("/lib/systemd/system"):
             self.put("/usr/lib/systemd/system/cron.service", "ExecStart=/usr/sbin/cron -f -P $EXTRA_OPTS\n")
             self.assertIn("PATH: /of/the/session", self.imported("-", "--user", "root", stdin="@daily true\n").stdout)
@@ -79,11 +80,11 @@ class Machine(story.Story):
         self.start()
         for node, user in (("one", "root"), ("one", "daemon"), ("two", "root")):
             made = self.imported("-", "--user", user, "--node", node, stdin="@yearly /opt/backup\n")
-            said = self.node.run("apply", "-", stdin=made.stdout)
-            self.assertIn("1 added, 0 changed", said.stdout)
-            self.assertEqual("is no member" in said.stderr, node == "two")
+            output = self.node.run("apply", "-", stdin=made.stdout)
+            self.assertIn("1 added, 0 changed", output.stdout)
+            self.assertEqual("is not in the fleet" in output.stderr, node == "two")
 
-    def test_old_lines_go_off_once_their_jobs_can_run_and_come_back(self):
+    def test_old_lines_are_disabled_once_jobs_can_run_and_can_be_restored(self):
         self.start()
         text, own = "# nightly\nA=b\n0 3 1 1 *\troot  true a\n0 4 1 1 * root true a\n@yearly root sync\n", "@yearly id\n"
         self.put("/etc/cron.d/x", text)
@@ -107,7 +108,7 @@ class Machine(story.Story):
         self.imported("--system", "--enable-old")
         self.assertEqual((self.read("/etc/cron.d/x"), self.read(f"{SPOOL}/daemon")), (text, own))
 
-    def test_whoever_the_system_knows_can_be_the_user_of_a_job(self):
+    def test_any_system_user_can_run_a_job(self):
         users = ("_aide", "Debian-x", "first.last", "host$")
         self.add_users(*users)
         self.start()
@@ -129,11 +130,11 @@ class Machine(story.Story):
         os.remove(self.root + "/etc/group")
         os.mkfifo(self.root + "/etc/group")
         self.node.run("run", "daemon")
-        self.node.run("run", "root", "--wait")  # by now the runner has lost its patience
+        self.node.run("run", "root", "--wait")  # by now the runner's user lookup has timed out
         os.link(self.root + "/etc/group", self.root + "/etc/pipe")
         os.rename(self.root + "/etc/group.kept", self.root + "/etc/group")
         self.addCleanup(os.close, os.open(self.root + "/etc/pipe", os.O_RDWR))
-        fleet.wait_until(lambda: self.node.ended("daemon"), 60, "it has run")
+        fleet.wait_until(lambda: self.node.ended("daemon"), 60, "the job has run")
         self.assertEqual([run["outcome"] for run in self.node.runs("daemon")], ["ok"])
 
     def test_a_user_gets_neither_the_rights_nor_the_jobs_of_another(self):
@@ -157,7 +158,7 @@ class Machine(story.Story):
             self.assertIn(f"one.root.{folder[10:]}.man-db:\n", text)
             self.assertIn(f"shell: {folder}/man-db\n", text)
 
-    def test_only_the_line_that_a_job_stands_for_goes_off(self):
+    def test_only_the_imported_line_is_disabled(self):
         self.start()
         for name in "ab":
             self.put(f"/etc/cron.d/{name}", f"SITE={name}\n0 3 1 1 * root renew\n")
@@ -170,7 +171,7 @@ class Machine(story.Story):
         self.assertEqual(os.getxattr(self.root + "/etc/cron.d/a", "trusted.label"), b"cron")
         self.assertEqual(sorted(os.listdir(self.root + "/etc/cron.d")), ["a", "b"])
 
-    def test_no_other_file_is_changed_than_the_one_that_was_read_and_that_cron_reads(self):
+    def test_only_the_imported_crontab_file_is_modified(self):
         self.start()
         copy, line = ("/var/spool/tab", "--user", "daemon"), "@yearly id\n"
         self.put(copy[0], line)
@@ -178,7 +179,7 @@ class Machine(story.Story):
         self.assertIn("import crontab --user daemon --disable-old", made.stderr)
         self.node.run("apply", "-", stdin=made.stdout)
         self.assertIn("cron does not read", self.imported(*copy, "--disable-old", status=fleet.USAGE).stderr)
-        # A pipe holds the reader while its owner puts a link in its place.
+        # A FIFO blocks the reader while the file's owner replaces it with a symlink.
         os.remove(self.root + copy[0])
         os.mkfifo(self.root + copy[0])
         self.put("/etc/precious", "of root\n")
@@ -189,13 +190,13 @@ class Machine(story.Story):
                 os.symlink("/etc/precious", self.root + copy[0])
                 pipe.write(line)
         self.assertEqual(self.read("/etc/precious"), "of root\n")
-        self.assertIn("was edited just now", done.result().stderr)
+        self.assertIn("changed during the import", done.result().stderr)
         large = "#katydid: @yearly root id\n" + ("#" * 999 + "\n") * 1100
         self.put("/etc/crontab", large)
-        self.assertIn("stays as it is", self.imported("/etc/crontab", "--enable-old").stderr)
+        self.assertIn("are unchanged", self.imported("/etc/crontab", "--enable-old").stderr)
         self.assertEqual(len(self.read("/etc/crontab")), len(large))
 
-    def test_what_cron_never_ran_stays_behind(self):
+    def test_entries_that_cron_ignores_are_not_imported(self):
         good = "@daily root true\n"
         files = {"bad": good + "61 * * * * root x\n", "stranger": good + "@daily no-such-user x\n", "unended": good + good[:-1],
                  "a.b": good, "open": good, "fine": good}
@@ -206,20 +207,20 @@ class Machine(story.Story):
         self.assertEqual(done.stderr.count("ignores the whole file"), 3)
         os.rename(self.root + "/usr/sbin/cron", self.root + "/usr/sbin/crond")
         done = self.imported("--system", status=fleet.PARTIAL)
-        self.assertRegex(done.stderr, "(?s)read as cronie does.* 5 jobs,")
+        self.assertRegex(done.stderr, "(?s)parsed as cronie does.* 5 jobs,")
 
-    def test_the_crontab_of_who_has_left_stays_behind(self):
+    def test_crontab_of_a_removed_user_is_not_imported(self):
         self.add_users("gone", "linked")
         self.put("/etc/shadow", "gone:*:19000:0:99999:7::1:\n", 0o600)
         self.put(f"{SPOOL}/gone", "@daily true\n", 0o600)
         os.symlink("gone", f"{self.root}{SPOOL}/linked")
-        self.assertRegex(self.imported(SPOOL, "--diff", status=fleet.PARTIAL).stdout, "(?s)gone has expired.*follows no link")
+        self.assertRegex(self.imported(SPOOL, "--diff", status=fleet.PARTIAL).stdout, "(?s)gone has expired.*not follow symbolic links")
 
-    def test_the_crontabs_of_busybox_name_no_users(self):
+    def test_busybox_crontabs_have_no_user_field(self):
         self.put("/etc/crontabs/root", "0 3 * * * backup $(date +%F)\n", 0o600)
         for turn in (["/etc/crontabs/root"], ["--system"], ["--user", "root"]):
             done = self.imported(*turn)
-            self.assertIn("read as busybox", done.stderr)
+            self.assertIn("parsed as busybox", done.stderr)
             self.assertIn('    shell: "backup $(date +%F)"\n    user: root\n', done.stdout)
             self.put("/usr/sbin/busybox", "")
             if os.path.exists(self.root + "/usr/sbin/cron"):
@@ -227,7 +228,7 @@ class Machine(story.Story):
                 os.symlink("busybox", self.root + "/usr/sbin/crond")
 
     @unittest.skipUnless(os.path.exists(BERLIN), "needs tzdata")
-    def test_the_zone_is_that_of_the_machine_whatever_its_file_is(self):
+    def test_host_time_zone_is_detected_from_any_kind_of_file(self):
         def answer(status=fleet.DONE):
             done = self.imported("-", "--user", "root", stdin="0 3 * * * true\n", status=status)
             return done.stdout + done.stderr
@@ -236,7 +237,7 @@ class Machine(story.Story):
             os.remove(local)
         shutil.copy(BERLIN, local)
         self.fleet.environment["TZ"] = "Asia/Tokyo"
-        self.assertRegex(answer(), "(?s)zone: Europe/Berlin.*not by your TZ")
+        self.assertRegex(answer(), "(?s)zone: Europe/Berlin.*not your TZ")
         del self.fleet.environment["TZ"]
         subprocess.run([*self.node.prefix, "mount", "-t", "tmpfs", "none", "/usr/share/zoneinfo"], check=True)
         self.assertIn("zone: local", answer())
@@ -253,7 +254,7 @@ class Machine(story.Story):
         fleet.wait_until(lambda: self.node.ended("soon", "ok"), 60, "the runner knows the rule too")
         self.assertIn('zone: "TZ=CET-1CEST,M3.5.0,M10.5.0/3"', self.node.run("export").stdout.split("  soon:")[1])
         self.put("/etc/TZ", "CET-1CEST\n")
-        self.assertIn("say with --zone", answer(fleet.FAILED))
+        self.assertIn("time zone with --zone", answer(fleet.FAILED))
 
 
 if __name__ == "__main__":

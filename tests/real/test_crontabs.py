@@ -1,7 +1,8 @@
-# test_crontabs.py - a thousand crontab lines and all of this machine's: each one carried over or listed.
+# test_crontabs.py - imports 1,000 generated crontab lines and this host's crontabs. Each line must be imported or
+# listed as skipped.
 #
-# A reader of its own, which shares nothing with the program, says what each line is; the job that came of it is
-# looked up in the job file. tools/check-crontabs compares with the daemons themselves.
+# An independent parser classifies each line, and the test looks up the resulting job in the job file.
+# tools/check-crontabs compares against real cron daemons.
 import json
 import os
 import pwd
@@ -37,25 +38,25 @@ SETTINGS = ["PATH=/usr/sbin:/usr/bin", "SHELL=/bin/bash", "SHELL=/bin/sh", "FOO 
             "CRON_TZ=Europe/Berlin", "CRON_TZ=UTC", "\"A_B\"=x=y", "EMPTY="]
 
 
-def made_up(chance):
+def generate_line(rng):
     for _ in range(LINES):
-        kind = chance.random()
-        gap = chance.choice([" ", "\t", "  ", " \t "])
+        kind = rng.random()
+        gap = rng.choice([" ", "\t", "  ", " \t "])
         if kind < 0.08:
-            yield chance.choice(["# a comment: [x", "#", "  # indented", "", "   "])
+            yield rng.choice(["# a comment: [x", "#", "  # indented", "", "   "])
         elif kind < 0.15:
-            yield chance.choice(SETTINGS)
+            yield rng.choice(SETTINGS)
         elif kind < 0.22:
-            yield chance.choice(BROKEN)
+            yield rng.choice(BROKEN)
         elif kind < 0.3:
-            yield chance.choice(WORDS) + gap + chance.choice(COMMANDS)
+            yield rng.choice(WORDS) + gap + rng.choice(COMMANDS)
         else:
-            fields = [chance.choice(pool) for pool in (MINUTES, HOURS, DAYS, MONTHS, WEEKDAYS)]
-            yield chance.choice(["", "  "]) + gap.join(fields) + gap + chance.choice(COMMANDS)
+            fields = [rng.choice(pool) for pool in (MINUTES, HOURS, DAYS, MONTHS, WEEKDAYS)]
+            yield rng.choice(["", "  "]) + gap.join(fields) + gap + rng.choice(COMMANDS)
 
 
 def without_percent(command):
-    """What the shell gets of a command, and its standard input."""
+    """Applies cron's % rule. Returns the shell command and its standard input."""
     parts = re.split(r"(?<!\\)%", command)
     parts = [part.replace("\\%", "%") for part in parts]
     text = "\n".join(parts[1:])
@@ -64,8 +65,8 @@ def without_percent(command):
     return parts[0].rstrip(" \t"), text
 
 
-def reading(line, has_users):
-    """('nothing',), ('setting', name), ('job', expression, user, command) or ('broken',) by plain patterns."""
+def classify(line, has_users):
+    """Classifies a line as ('nothing',), ('setting', name), ('job', expression, user, command) or ('broken',)."""
     text = line.strip(" \t")
     if not text or text.startswith("#"):
         return ("nothing",)
@@ -88,8 +89,8 @@ class Crontabs(unittest.TestCase):
         self.assertIn(done.returncode, statuses, done.stderr)
         return done
 
-    def became(self, path, *options):
-        """Line number -> what --diff says of it."""
+    def import_diff(self, path, *options):
+        """Returns {line number: output of --diff for that line}."""
         shown = self.say("import", "crontab", path, "--node", "here", "--diff", *options).stdout
         found = re.findall(r"^" + re.escape(path) + r":(\d+): .*\n    -> (.*)$", shown, re.MULTILINE)
         return {int(number): what for number, what in found}
@@ -98,25 +99,25 @@ class Crontabs(unittest.TestCase):
         options = ["--dialect", "cronie", *(["--user-field"] if has_users else ["--user", "root"])]
         with open(path, encoding="utf-8") as file:
             lines = file.read().split("\n")
-        became = self.became(path, *options)
+        import_diff = self.import_diff(path, *options)
         made = self.say("import", "crontab", path, "--node", "here", *options)
         if "0 jobs" not in made.stderr:
             self.say("check", "-", "--clash", "1000000", stdin=made.stdout, statuses=(0,))
         jobs = 0
         for number, line in enumerate(lines, 1):
-            kind = reading(line, has_users)
+            kind = classify(line, has_users)
             if kind[0] == "nothing":
-                self.assertNotIn(number, became, line)
+                self.assertNotIn(number, import_diff, line)
                 continue
-            self.assertIn(number, became, f"{path}:{number} is lost: {line}")
-            is_job = became[number].startswith("job ")
+            self.assertIn(number, import_diff, f"{path}:{number} is lost: {line}")
+            is_job = import_diff[number].startswith("job ")
             jobs += is_job
             if is_job:
-                self.check_job(made.stdout, became[number][4:], kind, line)
+                self.check_job(made.stdout, import_diff[number][4:], kind, line)
             elif kind[0] == "setting":
-                self.assertRegex(became[number], "for the jobs below|not carried over")
+                self.assertRegex(import_diff[number], "for the jobs below|not carried over")
             else:
-                self.assertIn("not carried over", became[number], line)
+                self.assertIn("not carried over", import_diff[number], line)
         self.assertRegex(made.stderr, f" {jobs} jobs?,")
         return len(lines)
 
@@ -124,7 +125,7 @@ class Crontabs(unittest.TestCase):
         self.assertEqual(kind[0], "job", line)
         start = re.search(rf"\n  \"?{re.escape(name)}\"?:\n", yaml).start() + 1
         end = re.search(r"\n  \S|\n\n|\Z", yaml[start + 4:]).start() + start + 4
-        text = yaml[:yaml.index("\njobs:")] + yaml[start:end]  # with the defaults
+        text = yaml[:yaml.index("\njobs:")] + yaml[start:end]  # include the file's defaults
         command, given = without_percent(kind[3])
         self.assertIn(json.dumps(command, ensure_ascii=False) if needs_quotes(command) else command, text, line)
         self.assertEqual("stdin:" in text, bool(given), line)
@@ -132,17 +133,17 @@ class Crontabs(unittest.TestCase):
             self.assertIn(f"user: {kind[2]}", text.replace('"', ""), line)
         if kind[1].lower() == "@reboot":
             self.assertIn("boot: true", text)
-            self.assertIn("time_limit: none", text)  # a server started at boot is not ended after a day
+            self.assertIn("time_limit: none", text)  # a server started at boot must not be killed after a day
         else:
             self.assertIn(" ".join(kind[1].split()), text, line)
 
-    def test_a_thousand_lines_are_carried_over_or_listed(self):
+    def test_generated_lines_are_imported_or_listed(self):
         path = os.path.join(self.folder.name, "tab")
         with open(path, "w", encoding="utf-8") as file:
-            file.write("\n".join(made_up(random.Random(20261122))))
+            file.write("\n".join(generate_line(random.Random(20261122))))
         self.assertGreaterEqual(self.check_file(path, has_users=False), LINES)
 
-    def test_so_are_those_of_this_machine(self):
+    def test_host_crontabs_are_imported_or_listed(self):
         count = 0
         for name in sorted(os.listdir("/etc/cron.d")) if os.path.isdir("/etc/cron.d") else []:
             if re.fullmatch("[A-Za-z0-9_-]+", name):
@@ -153,7 +154,7 @@ class Crontabs(unittest.TestCase):
         if not count:
             self.skipTest("there is no crontab here")
 
-    def test_users_this_machine_has_not_are_listed(self):
+    def test_unknown_users_are_listed(self):
         path = os.path.join(self.folder.name, "tab")
         nobody = next(f"u{i}" for i in range(1000) if f"u{i}" not in {entry.pw_name for entry in pwd.getpwall()})
         with open(path, "w", encoding="utf-8") as file:

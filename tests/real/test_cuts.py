@@ -1,4 +1,4 @@
-# test_cuts.py - both sides of a cut go on, and afterwards all nodes tell one story.
+# test_cuts.py - both sides of a partition keep working, and afterwards all nodes report the same history.
 import fleet
 import history
 import network
@@ -6,40 +6,40 @@ import story
 import trio
 
 
-class Parted(trio.Story):
-    """Three machines, one of which is away for a while; a job every second."""
+class PartitionCase(trio.ThreeNodeCase):
+    """Three nodes, one of which is temporarily unreachable, and a job that is due every second."""
 
     def setUp(self):
         super().setUp()
         self.anna, self.bert, self.cleo = self.nodes
 
     def add_tick(self):
-        """The owner of a new job, once it ran it."""
+        """Adds the job and returns its owner after the first run."""
         self.anna.add("tick", "--every", "1s", "--", "true")
         owner = self.owner_of("tick")
         self.wait_for_run(owner)
         return owner
 
     def successor(self, owner):
-        """Who will own the job when its owner is dead."""
+        """Returns the node that will own the job if `owner` dies."""
         return self.fleet.nodes[self.others(owner)[0].ask("owner", "tick", "--without", owner.name)["owner"]]
 
     def wait_for_run(self, by, asked=None, since_ms=0):
-        """Until `by` ran what was due after since_ms, as `asked` tells it."""
+        """Waits until the node `asked` reports a run by the node `by` that was due after `since_ms`."""
         def ran():
             return [due for due, row in history.due_times((asked or by).runs("tick", status=None))
                     if row["node"] == by.name and row["outcome"] == "ok" and due > since_ms]
-        fleet.wait_until(ran, 60, f"{by.name} runs it")
+        fleet.wait_until(ran, 60, f"{by.name} runs the job")
 
     def wait_long(self, since_ms, seconds):
-        fleet.wait_until(lambda: trio.now_ms() - since_ms > seconds * 1000, seconds + 60, "it lasts")
+        fleet.wait_until(lambda: trio.now_ms() - since_ms > seconds * 1000, seconds + 60, "enough time has passed")
 
     def wait_together(self):
         for node in self.nodes:
-            fleet.wait_until(lambda: alive(node) == set(trio.NAMES), 60, f"{node.name} sees all again")
+            fleet.wait_until(lambda: alive(node) == set(trio.NAMES), 60, f"{node.name} sees all nodes again")
 
     def wait_equal(self, seconds):
-        """All hold the same table."""
+        """Waits until all nodes have the same job table."""
         fleet.wait_until(lambda: len({node.status()["table_digest"] for node in self.nodes}) == 1, seconds,
                          "tables are equal")
 
@@ -48,22 +48,22 @@ def alive(node):
     return {member["name"] for member in node.ask("members")["items"] if member["state"] == "alive"}
 
 
-class Cuts(Parted):
+class Partitions(PartitionCase):
     network_kind = network.Namespaces
 
-    def separate(self, lonely, ways=("out", "in")):
-        for other in self.others(lonely):
+    def separate(self, isolated, ways=("out", "in")):
+        for other in self.others(isolated):
             if "out" in ways:
-                self.fleet.network.cut(lonely.index, other.index)
+                self.fleet.network.cut(isolated.index, other.index)
             if "in" in ways:
-                self.fleet.network.cut(other.index, lonely.index)
+                self.fleet.network.cut(other.index, isolated.index)
 
-    def heal(self, lonely):
-        for other in self.others(lonely):
-            self.fleet.network.heal(lonely.index, other.index)
-            self.fleet.network.heal(other.index, lonely.index)
+    def heal(self, isolated):
+        for other in self.others(isolated):
+            self.fleet.network.heal(isolated.index, other.index)
+            self.fleet.network.heal(other.index, isolated.index)
 
-    def told(self, node, until_ms):
+    def reported(self, node, until_ms):
         return [(due, row["outcome"]) for due, row in history.due_times(node.runs("tick")) if due <= until_ms]
 
     def cut_and_heal(self, ways):
@@ -79,56 +79,56 @@ class Cuts(Parted):
         self.wait_together()
         self.wait_equal(10)
         trio.wait_settled(owner, "tick", 60)
-        fleet.wait_until(lambda: self.told(owner, healed_ms) == self.told(successor, healed_ms), 30,
-                         "both sides tell the same outcomes")
+        fleet.wait_until(lambda: self.reported(owner, healed_ms) == self.reported(successor, healed_ms), 30,
+                         "both sides report the same outcomes")
         rows = [row for row in owner.runs("tick") if history.ms_of(row["due"]) <= healed_ms]
         history.check_every_due_time_once(rows, 1000)
         return owner, cut_ms
 
-    def test_both_sides_run_it_and_what_ran_twice_is_listed(self):
+    def test_both_sides_run_the_job_and_duplicates_are_listed(self):
         owner, cut_ms = self.cut_and_heal(("out", "in"))
         doubles = owner.runs("tick", "--duplicates")
-        self.assertTrue(doubles, "both sides ran it, and nobody says so")
+        self.assertTrue(doubles, "duplicate runs are not reported")
         self.assertFalse([row for row in doubles if history.ms_of(row["due"]) < cut_ms - 2000])
         self.report("due times that ran on both sides of a cut", len({row["due"] for row in doubles}), "", "listed")
 
-    def test_a_one_way_cut_is_no_different(self):
+    def test_one_way_partition_behaves_the_same(self):
         self.cut_and_heal(("out",))
 
-    def test_a_pause_beats_a_resume_that_did_not_know_it(self):
-        node, lonely = self.anna, self.cleo
+    def test_pause_beats_concurrent_resume(self):
+        node, isolated = self.anna, self.cleo
         node.add("job", "--every", "1h", "--", "true")
         node.run("pause", "job")
         self.wait_equal(30)
-        self.separate(lonely)
-        fleet.wait_until(lambda: "cleo" not in alive(node), 60, "the cut is noticed")
+        self.separate(isolated)
+        fleet.wait_until(lambda: "cleo" not in alive(node), 60, "the partition is detected")
         node.run("resume", "job")
-        lonely.run("pause", "job", "--note", "meanwhile")
+        isolated.run("pause", "job", "--note", "meanwhile")
         self.assertFalse(node.ask("show", "job")["paused"])
-        self.heal(lonely)
+        self.heal(isolated)
         self.wait_together()
         self.wait_equal(30)
         for each in self.nodes:
             self.assertTrue(each.ask("show", "job")["paused"], each.name)
 
     def test_a_delete_beats_an_edit(self):
-        node, lonely = self.anna, self.cleo
+        node, isolated = self.anna, self.cleo
         node.add("job", "--every", "1h", "--", "true")
         self.wait_equal(30)
-        self.separate(lonely)
-        fleet.wait_until(lambda: "cleo" not in alive(node), 60, "the cut is noticed")
+        self.separate(isolated)
+        fleet.wait_until(lambda: "cleo" not in alive(node), 60, "the partition is detected")
         node.run("rm", "job")
         edited = "katydid: 1\njobs:\n  job: {every: 2h, run: ['true']}\n"
-        lonely.run("apply", "-", *fleet.USER, stdin=edited)
-        self.heal(lonely)
+        isolated.run("apply", "-", *fleet.USER, stdin=edited)
+        self.heal(isolated)
         self.wait_together()
         self.wait_equal(30)
         for each in self.nodes:
             self.assertEqual(each.ask("jobs"), [], each.name)
 
 
-class Stops(Parted):
-    def test_a_node_that_was_stopped_takes_its_jobs_anew(self):
+class StoppedNode(PartitionCase):
+    def test_stopped_node_takes_over_its_jobs_again(self):
         owner = self.add_tick()
         watcher, successor = self.others(owner)[0], self.successor(owner)
         seconds = fleet.count(12, 30)

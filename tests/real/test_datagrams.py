@@ -1,4 +1,4 @@
-# test_datagrams.py - UDP is blocked where streams get through: nobody dies of it, and jobs run where they ran.
+# test_datagrams.py - UDP is blocked but TCP works: no node is declared dead and no job moves.
 import time
 
 import fleet
@@ -7,14 +7,14 @@ import story
 import trio
 
 
-class Datagrams(trio.Story):
+class Datagrams(trio.ThreeNodeCase):
     network_kind = network.Namespaces
 
-    def test_a_node_without_datagrams_lives_by_streams(self):
+    def test_node_without_udp_stays_alive_over_tcp(self):
         tick = self.mark("tick")
         self.nodes[0].add("tick", "--every", "1s", "--shell", tick.line)
         owner = self.owner_of("tick")
-        fleet.wait_until(lambda: len(owner.ended("tick", "ok")) >= 3, 30, "it runs")
+        fleet.wait_until(lambda: len(owner.ended("tick", "ok")) >= 3, 30, "the job runs")
         for node in self.others(owner):
             self.fleet.network.block_datagrams(owner.index, node.index)
             self.fleet.network.block_datagrams(node.index, owner.index)

@@ -1,4 +1,4 @@
-# test_doctor.py - `doctor` at agents that really have each kind of trouble; what it suggests is typed into a shell.
+# test_doctor.py - runs `doctor` on agents with each kind of real problem, and executes the commands that it suggests.
 import ctypes
 import json
 import os
@@ -15,14 +15,14 @@ import network
 import processes
 import story
 
-slow = unittest.skipUnless(os.environ.get("KATYDID_FULL") == "1", "waits long: KATYDID_FULL=1")
-# They change the machine that the test runs on, or never end; where it can be done a test types them itself.
+slow = unittest.skipUnless(os.environ.get("KATYDID_FULL") == "1", "slow test; set KATYDID_FULL=1")
+# Suggested commands that are not run automatically, because they change the host or never exit.
 NOT_TYPED = re.compile(r"apt-get |systemctl |ping |kill |katydid (agent|service|restart)\b")
 
 
-class Case(story.Story):
+class Case(story.FleetCase):
     def shell(self, node, command):
-        """The words that run a line on the node, as its admin would type it."""
+        """Returns the argument list that runs a shell command on the node, as its administrator would."""
         folder = self.fleet.path("bin")
         if not os.path.isdir(folder):
             os.mkdir(folder)
@@ -49,7 +49,8 @@ class Case(story.Story):
         return report
 
     def wait_for(self, node, *patterns, job=(), seconds=40):
-        """One finding for each pattern, out of one report; each of their commands has been accepted."""
+        """Waits for a report with one finding per pattern, checks that the suggested commands work, and returns the
+        findings."""
         texts = []
         def find():
             findings = self.doctor(node, *job)["findings"]
@@ -58,7 +59,7 @@ class Case(story.Story):
                      for pattern in patterns]
             return all(found) and found
         try:
-            found = fleet.wait_until(find, seconds, f"doctor says {patterns}")
+            found = fleet.wait_until(find, seconds, f"doctor reports {patterns}")
         except AssertionError as error:
             raise AssertionError("\n".join([str(error), *texts])) from None
         if os.environ.get("KATYDID_FULL") == "1":
@@ -69,10 +70,10 @@ class Case(story.Story):
         return found if len(found) > 1 else found[0]
 
     def read(self, node, *arguments):
-        said = node.run("doctor", *arguments, status=None).stdout
-        for line in said.splitlines():
+        output = node.run("doctor", *arguments, status=None).stdout
+        for line in output.splitlines():
             self.assertTrue(len(line) <= 80 or line.startswith("    $ "), line)
-        return re.sub(r"\n  (?=\S)", " ", said)
+        return re.sub(r"\n  (?=\S)", " ", output)
 
     def apply(self, node, jobs):
         node.run("apply", *fleet.USER, "-", stdin="katydid: 1\njobs:\n" + jobs)
@@ -82,14 +83,14 @@ class Case(story.Story):
         two = self.fleet.join("two", one, start=False)
         two.environment.update(environment)
         two.start()
-        fleet.wait_until(lambda: one.status()["members"]["alive"] == 2, 30, "they know each other")
+        fleet.wait_until(lambda: one.status()["members"]["alive"] == 2, 30, "the nodes are connected")
         return one, two
 
 
 class Jobs(Case):
-    def test_all_is_well_and_bad_input_is_refused(self):
+    def test_healthy_report_and_invalid_arguments(self):
         one = self.fleet.node("one")
-        self.assertIn("no node lives at", one.run("doctor", status=fleet.NO_AGENT).stderr)
+        self.assertIn("no node is set up in", one.run("doctor", status=fleet.NO_AGENT).stderr)
         self.fleet.first_node()
         one.add("fine", "--every", "30d", "--", "echo", "fine")
         one.run("run", "fine", "--wait")
@@ -99,7 +100,7 @@ class Jobs(Case):
         self.assertIn("fine", one.run("doctor", "fime", status=fleet.NOT_FOUND).stderr)
         one.run("doctor", "--since", "in 1h", status=fleet.USAGE)
 
-    def test_a_failure_is_traced_to_its_change_and_to_what_waits_for_it(self):
+    def test_failure_is_traced_to_its_edit_and_downstream_jobs(self):
         one = self.fleet.first_node()
         self.apply(one, "  a: {every: 30d, shell: 'true'}\n  b: {after: a, shell: 'true'}\n  c: {after: b, shell: 'true'}\n"
                    "  also-timed: {after: a, every: 30d, shell: 'true'}\n")
@@ -135,13 +136,13 @@ class Jobs(Case):
                               r"^dark will not run: blackout until", r"^gives-up will not run: paused itself .* in a row$",
                               r"^the log of loud .* was truncated in the middle: the run wrote 106.* limit is 16")
         self.assertEqual([finding["needs_person"] for finding in found], [False, True, False, False, True, False])
-        self.assertFalse(one.ask("show", "resting")["paused"])  # the command has worked
+        self.assertFalse(one.ask("show", "resting")["paused"])  # the suggested command resumed the job
         self.wait_for(one, r"^the log of loud .* has \S+ KiB of 106.*: the output limit was lower then", job=["loud"])
         for job in ("resting", "nowhere", "dark", "gives-up", "loud"):
             one.run("rm", job)
-        self.check_what_is_no_failure_of_a_command(one)
+        self.check_non_command_failures(one)
 
-    def check_what_is_no_failure_of_a_command(self, one):
+    def check_non_command_failures(self, one):
         self.apply(one, """
   first: {every: 30d, shell: 'true'}
   second: {after: first, shell: 'true'}
@@ -160,7 +161,7 @@ class Jobs(Case):
                               r"^hasty was cancelled .*--busy replace", r"^halves failed .* in shard 2/2 on one: exit 1",
                               r"^hopeless failed")
         self.assertEqual([finding["needs_person"] for finding in found], [False, True, False, True, True])
-        self.assertNotIn("hopeless was", self.read(one))  # late
+        self.assertNotIn("hopeless was", self.read(one))  # no longer reported as late
         self.wait_for(one, r"^the log of hung .* is not complete yet: the job has been running for", job=["hung"])
 
     def test_each_wait_is_named(self):
@@ -177,7 +178,7 @@ class Jobs(Case):
 """)
         for job in ("hog", "holder"):
             one.run("run", job)
-        fleet.wait_until(lambda: one.status()["running"] == 2, 30, "they run")
+        fleet.wait_until(lambda: one.status()["running"] == 2, 30, "the jobs run")
         for job in ("second", "member", "picky"):
             one.run("run", job)
         self.wait_for(one, r"^second is late on one, which is at capacity: .*behind hog", r"^member is late on one: .*group disk",
@@ -187,7 +188,7 @@ class Jobs(Case):
                       r"^member was \S+ late .*: it waited \S+ for group disk, behind holder",
                       r"^picky was \S+ late .*: it waited for a condition")
 
-    def test_of_many_jobs_the_first_are_looked_into_and_the_others_counted(self):
+    def test_only_the_first_of_many_jobs_are_examined(self):
         one, count = self.fleet.first_node(), fleet.count(30, 10000)
         self.apply(one, "".join(f"  j{i}: {{every: 30d, node: gone, shell: 'true'}}\n" for i in range(count)) +
                    "".join(f"  k{i}: {{every: 30d, node: gone{i}, shell: 'true'}}\n" for i in range(12)))
@@ -198,21 +199,21 @@ class Jobs(Case):
         self.report(f"doctor with {count} jobs", time.monotonic() - begun, "s")
 
     @slow
-    def test_what_downtime_and_jitter_did(self):
+    def test_downtime_and_jitter_are_explained(self):
         one = self.fleet.first_node()
         one.add("caught", "--at", "in 3s", "--expires", "1h", "--", "true")
         one.add("missed", "--at", "in 3s", "--expires", "1s", "--", "true")
         one.add("shaky", "--every", "2s", "--jitter", "1s", "--", "true")
         back = time.time() + 12
         one.stop()
-        fleet.wait_until(lambda: time.time() > back, 30, "they were due")
+        fleet.wait_until(lambda: time.time() > back, 30, "the jobs were due")
         one.start()
         self.wait_for(one, r"^caught was \S+ late .*: the agent of one was not running, and caught up",
                       r"^missed did not run .*: all eligible nodes were offline")
         self.wait_for(one, r"^shaky starts .* after its due time because of its jitter", job=["shaky"])
 
     @slow
-    def test_what_a_policy_denies_and_a_limit_ends(self):
+    def test_policy_denials_and_limit_kills_are_explained(self):
         one, policy = self.fleet.node("one"), self.fleet.path("policy")
         with open(policy, "w", encoding="utf-8") as file:
             file.write("deny command /bin/sh*\n")
@@ -290,7 +291,7 @@ class Machine(Case):
         one.directory = self.fleet.path("$odd")
         self.assertIn(f"$ katydid agent --dir '{one.directory}'\n", self.read(one))
 
-    def test_a_clock_that_is_off_and_what_only_another_node_knows(self):
+    def test_clock_offset_and_problems_on_other_nodes(self):
         one, two = self.two_nodes(KATYDID_CLOCK_OFFSET_MS="-20000")
         self.assertEqual(self.wait_for(one, r"^the clock of two is 20\S* behind this one")["on"], "two")
         self.assertIn("UDP and TCP from here to 1 node", self.doctor(one)["well"])
@@ -321,7 +322,7 @@ class Machine(Case):
         self.wait_for(one, r"^the disk of this node has only 24")
 
     @slow
-    def test_a_log_that_had_to_make_room(self):
+    def test_log_evicted_for_disk_space(self):
         one = self.on_small_disk("32m")
         one.start()
         one.add("big", "--every", "30d", "--output-limit", "8M", "--", "head", "-c", "5000000", "/dev/urandom")
@@ -329,7 +330,7 @@ class Machine(Case):
         self.wait_for(one, r"^the log of big .* free space", job=["big"], seconds=150)
 
     def behind_mounts(self, node, line):
-        """From now on the node's programs see what this line has mounted."""
+        """Makes the node's future processes run in a mount namespace set up by the shell command `line`."""
         if subprocess.run(["unshare", "--mount", "true"], capture_output=True, check=False).returncode:
             self.skipTest("no mount namespace can be made here")
         node.prefix = ["unshare", "--mount", "sh", "-ec", f'{line}; exec "$@"', "sh"]
@@ -362,10 +363,10 @@ class Machine(Case):
     @slow
     def test_an_agent_that_hangs(self):
         one = self.fleet.first_node()
-        # A tracer holds it as a disk would: it is not stopped by a signal, and answers nothing.
+        # Use ptrace to simulate a hung disk: the process is unresponsive without being stopped by a signal.
         seize, interrupt, pid, libc = 0x4206, 0x4207, one.network_process(), ctypes.CDLL(None)
         if libc.ptrace(seize, pid, None, None) or libc.ptrace(interrupt, pid, None, None):
-            self.skipTest("it cannot be traced")
+            self.skipTest("ptrace is not permitted")
         self.wait_for(one, r"^the agent is running but has not responded for 10")
         os.kill(pid, signal.SIGKILL)
         os.waitpid(pid, 0)
@@ -396,14 +397,14 @@ class Nodes(Case):
         one.add("broken", "--every", "2s", "--spread", "all", "--", "false")
         self.wait_for(one, r"^picky failed \d+ times in a row .* only on two \(ok on one\)", r"^broken failed .* on every node it ran on")
 
-    def test_a_node_that_dies_takes_logs_along_and_makes_others_late(self):
+    def test_dead_node_explains_missing_logs_and_late_runs(self):
         one, two = self.two_nodes()
-        fleet.wait_until(lambda: two.status()["up_ms"] > 6000, 30, "it may own")
+        fleet.wait_until(lambda: two.status()["up_ms"] > 6000, 30, "the node is eligible to own jobs")
         one.add("cut", "--every", "30d", "--prefer", "two", "--on-lost", "report", "--shell", "echo begun; sleep 600")
         one.add("pinned", "--every", "30d", "--node", "two", "--", "true")
         one.add("alone", "--every", "30d", "--node", "one", "--", "echo", "once")
         one.run("run", "cut")
-        fleet.wait_until(lambda: "begun" in one.run("logs", "cut", status=None).stdout, 30, "it runs")
+        fleet.wait_until(lambda: "begun" in one.run("logs", "cut", status=None).stdout, 30, "the job runs")
         two.freeze()
         one.add("heir", "--at", "in 300ms", "--expires", "1h", "--prefer", "two", "--", "true")
         self.wait_for(one, r"^two has been offline .* accepts TCP connections: its agent is hung", seconds=90)
@@ -416,14 +417,14 @@ class Nodes(Case):
         one.run("run", "alone", "--wait")
         self.wait_for(one, r"^only one reachable node stores the run of alone", job=["alone"])
 
-    def test_of_many_nodes_that_are_not_there_three_are_named(self):
+    def test_only_three_of_many_offline_nodes_are_named(self):
         one = self.fleet.first_node()
         token = one.run("invite", "--uses", "300").stdout
         for number in range(300):
             self.fleet.node(f"n{number}").run("join", "-", "--name", f"n{number}", stdin=token)
         self.wait_for(one, r"^n\d+ has not been seen yet", r"^and 297 more nodes have not been seen yet")
 
-    def test_a_clock_that_is_not_trusted_holds_its_jobs(self):
+    def test_untrusted_clock_blocks_jobs(self):
         one, _ = self.two_nodes()
         three = self.fleet.join("three", one, start=False)
         three.environment["KATYDID_CLOCK_OFFSET_MS"] = str(30 * 60 * 1000)
@@ -455,7 +456,7 @@ class Ports(Case):
         three = self.fleet.join("three", one)
         one.add("tick", "--every", "1s", "--", "true")
         one.add("there", "--every", "1s", "--node", "three", "--", "true")
-        fleet.wait_until(lambda: one.ended("there", "ok") and three.ended("tick", "ok"), 60, "they run")
+        fleet.wait_until(lambda: one.ended("there", "ok") and three.ended("tick", "ok"), 60, "the jobs run")
         self.fleet.network.unplug(three.index)
         self.wait_for(one, r"^there may not have started at .*: it was assigned to three, which has been offline since", seconds=90)
         self.assertEqual(self.wait_for(three, r"^no other node is reachable", seconds=150)["command"], "ip address")

@@ -1,4 +1,5 @@
-# test_elsewhere.py - runs on another node than their owner: by order, for a retry, and when the owner is busy.
+# test_elsewhere.py - runs that execute on a node other than the owner: manual runs, retries, and when the owner is
+# busy.
 import os
 
 import fleet
@@ -8,15 +9,15 @@ import trio
 LATER = ("--at", "in 5h")
 
 
-class Elsewhere(trio.Story):
+class RemoteDispatch(trio.ThreeNodeCase):
     agent_options = ("--slots", "1")
 
-    def test_other_nodes(self):
-        self.check_ordered()
+    def test_runs_are_dispatched_to_other_nodes(self):
+        self.check_manual_run()
         self.check_retried()
         self.check_busy_owner()
 
-    def check_ordered(self):
+    def check_manual_run(self):
         self.nodes[0].add("where", *LATER, "--shell", "echo $KATYDID_NODE")
         owner = self.owner_of("where")
         for node in [owner, *self.others(owner)]:

@@ -1,11 +1,11 @@
-# test_failing.py - what a job says about its own failures: retries, limits, patterns, pausing itself.
+# test_failing.py - per-job failure handling: retries, time limits, output patterns and automatic pausing.
 import os
 
 import fleet
 import story
 
 
-class Failing(story.Story):
+class Failing(story.FleetCase):
     def setUp(self):
         self.node = self.fleet.first_node()
 
@@ -13,7 +13,7 @@ class Failing(story.Story):
         self.node.add(name, "--every", "30d", *options)
         return self.node.ask("run", name, "--wait", status=status)
 
-    def test_waits_grow_evenly(self):
+    def test_retry_delays_grow_linearly(self):
         path = self.fleet.path("times")
         self.node.add("flaky", "--every", "30d", "--retry", "3", "--retry-delay", "200ms", "--retry-growth", "linear",
                       "--retry-jitter", "50ms", "--shell", f"date +%s%3N >> {path}; test $(wc -l < {path}) = 4")
@@ -30,29 +30,29 @@ class Failing(story.Story):
         self.assertEqual((row["exit_code"], self.node.runs("hopeless")[0]["attempt"]), (3, 3))
         self.assertEqual(self.node.run("logs", "hopeless").stdout, "try 3\n")
 
-    def test_the_total_limit_ends_what_runs(self):
+    def test_total_time_limit_kills_the_run(self):
         self.node.add("slow", "--every", "30d", "--total-limit", "1s", "--retry", "5", "--", "sleep", "1000")
         self.node.run("run", "slow")
-        fleet.wait_until(lambda: self.node.ended("slow"), 60, "it has ended")
+        fleet.wait_until(lambda: self.node.ended("slow"), 60, "the run has ended")
         row = self.node.ended("slow")[0]
-        self.assertIn(row["outcome"], ("timeout", "missed"))  # the second on a machine that stood still
+        self.assertIn(row["outcome"], ("timeout", "missed"))  # "missed" can occur if the host stalls
         self.assertIn("total limit", row["reason"])
 
 
-    def test_it_pauses_itself_until_it_is_resumed(self):
+    def test_failing_job_pauses_until_resumed(self):
         path = self.fleet.path("mended")
         self.node.add("sick", "--every", "1s", "--pause-after", "2", "--", "test", "-e", path)
 
         def is_paused():
             return "`katydid resume sick`" in self.node.run("status", status=None).stdout
-        fleet.wait_until(is_paused, 60, "it has paused itself")
+        fleet.wait_until(is_paused, 60, "the job has paused itself")
         self.node.kill_network_process()
-        fleet.wait_until(is_paused, 60, "a new process finds it paused")
+        fleet.wait_until(is_paused, 60, "the job is still paused after a restart")
         self.assertIn("failure 2 in a row", self.node.run("jobs").stdout)
         self.assertEqual(len(self.node.ended("sick", "failed")), 2)
         os.mkdir(path)
         self.node.run("resume", "sick")
-        fleet.wait_until(lambda: self.node.ended("sick", "ok"), 60, "it runs again")
+        fleet.wait_until(lambda: self.node.ended("sick", "ok"), 60, "the job runs again")
         self.assertFalse(is_paused())
 
 
@@ -72,7 +72,7 @@ class Failing(story.Story):
             self.node.kill_network_process()
             self.node.wait_ready()
             os.remove(path)
-        fleet.wait_until(lambda: self.node.ended("loud"), 60, "it has ended")
+        fleet.wait_until(lambda: self.node.ended("loud"), 60, "the run has ended")
         self.assertEqual(self.node.ended("loud")[0]["reason"], "the output matches the failure pattern")
         self.assertNotIn("ERROR", self.node.run("logs", "loud").stdout)
 

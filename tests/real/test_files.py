@@ -1,4 +1,4 @@
-# test_files.py - jobs that wait for files: created, changed, moved, removed; settled, throttled, with whose rights.
+# test_files.py - file triggers: created, changed, moved and removed files, debouncing, throttling and permissions.
 import os
 import shutil
 import time
@@ -10,7 +10,7 @@ import story
 SAYS = 'printf "%s\\n" "$KATYDID_CAUSE $KATYDID_FILE_CHANGE $KATYDID_FILE"'
 
 
-class Files(story.Story):
+class Files(story.FleetCase):
     def setUp(self):
         self.one = self.fleet.first_node()
         self.folder = self.fleet.path("in")
@@ -27,7 +27,7 @@ class Files(story.Story):
         self.wait_watched(name)
 
     def watchers(self):
-        """The runner's children that watch."""
+        """Returns the runner's file watcher processes."""
         found = []
         for pid in os.listdir("/proc"):
             try:
@@ -42,29 +42,29 @@ class Files(story.Story):
         return found
 
     def wait_watched(self, what):
-        fleet.wait_until(lambda: self.watchers() and self.looked(self.watchers()[0][0]), 20, f"{what} is watched")
+        fleet.wait_until(lambda: self.watchers() and self.is_watching(self.watchers()[0][0]), 20, f"{what} is watched")
 
-    def looked(self, pid):
-        """True when inotify follows its first look: what was there until then is no change."""
+    def is_watching(self, pid):
+        """Returns true once the watcher has set up inotify. Files that existed earlier do not count as changes."""
         return any("inotify wd:" in text for text in processes.notes_on_open_files_of(pid))
 
     def outputs(self, job, count):
-        """What the first `count` ended runs said, oldest first."""
+        """Waits for `count` finished runs and returns their output, oldest first."""
         ended = lambda: len(self.one.ended(job)) >= count
         fleet.wait_until(ended, 60, f"{count} runs of {job}")
         runs = sorted(self.one.ended(job), key=lambda row: row["started"])
         return [self.one.run("logs", row["run"], "--raw").stdout.strip() for row in runs]
 
-    def test_a_new_file_that_fits_starts_the_job_once_it_has_settled(self):
+    def test_matching_file_triggers_job_after_settling(self):
         self.add("ingest", "--file", self.folder, "--file-match", "*.csv", "--quiet-for", "1s")
         self.write("ignored.txt")
         for i in range(5):
             self.write("a.csv", "x" * i)
             time.sleep(0.2)
-        said = self.outputs("ingest", 1)
-        self.assertEqual(said[0].split()[0], "file")
-        self.assertIn(said[0].split()[1], ("create", "change"))
-        self.assertEqual(said[0].split()[2], os.path.join(self.folder, "a.csv"))
+        output = self.outputs("ingest", 1)
+        self.assertEqual(output[0].split()[0], "file")
+        self.assertIn(output[0].split()[1], ("create", "change"))
+        self.assertEqual(output[0].split()[2], os.path.join(self.folder, "a.csv"))
         time.sleep(3)
         self.assertEqual(len(self.one.ended("ingest")), 1)
         os.rename(os.path.join(self.folder, "a.csv"), os.path.join(self.folder, "b.csv"))
@@ -76,9 +76,9 @@ class Files(story.Story):
         self.add("ingest", "--file", self.folder, "--quiet-for", "1500ms")
         for name in ("b.csv", "a.csv", "two\nlines\\n", "\udcff"):
             self.write(name)
-        said = self.outputs("ingest", 1)[0]
+        output = self.outputs("ingest", 1)[0]
         paths = [f"{self.folder}/a.csv", f"{self.folder}/b.csv", f"{self.folder}/two\\nlines\\\\n", f"{self.folder}/\N{REPLACEMENT CHARACTER}"]
-        self.assertEqual(said.split("\n"), ["file create", "create", "create", "create " + paths[0], *paths[1:]])
+        self.assertEqual(output.split("\n"), ["file create", "create", "create", "create " + paths[0], *paths[1:]])
         self.assertRegex(self.one.run("why", "ingest").stdout, "file changed: create a.csv and 3 more")
         self.one.run("add", "count", "--file", self.folder, "--spread", "all", "--user", "root", "--quiet-for", "2s",
                      "--shell", 'echo "$KATYDID_FILE" | wc -l; echo $KATYDID_FILE_MORE')
@@ -96,24 +96,24 @@ class Files(story.Story):
     def wait_problem(self, job, text):
         fleet.wait_until(lambda: text in (self.problem(job) or "none"), 30, f"{job}: {text}")
 
-    def test_a_path_that_cannot_be_watched_is_said_and_recovers(self):
+    def test_unwatchable_path_is_reported_and_recovers(self):
         missing = os.path.join(self.folder, "later")
         self.one.run("add", "ingest", "--file", missing, "--file-match", "*.csv", "--spread", "all", "--user", "root",
                      "--quiet-for", "100ms", "--shell", SAYS)
-        said = f"waiting for {missing}: no such directory"
-        self.wait_problem("ingest", said)
-        self.assertIn(said, self.one.run("status", status=None).stdout)
-        self.assertIn(said, self.one.run("jobs").stdout)
-        self.assertIn(said, self.one.run("why", "ingest", status=None).stdout)
+        output = f"waiting for {missing}: no such directory"
+        self.wait_problem("ingest", output)
+        self.assertIn(output, self.one.run("status", status=None).stdout)
+        self.assertIn(output, self.one.run("jobs").stdout)
+        self.assertIn(output, self.one.run("why", "ingest", status=None).stdout)
         self.one.kill_network_process()
-        self.wait_problem("ingest", said)
+        self.wait_problem("ingest", output)
         os.mkdir(missing)
         self.wait_problem("ingest", "none")
         with open(os.path.join(missing, "a.csv"), "w", encoding="utf-8"):
             pass
         self.assertEqual(self.outputs("ingest", 1)[0], f"file create {missing}/a.csv")
         shutil.rmtree(missing)
-        self.wait_problem("ingest", said)
+        self.wait_problem("ingest", output)
         story = [line["what"] for line in self.one.ask("why", "ingest")["story"]]
         self.assertIn("the watched path is accessible again", story)
         os.mkdir(missing, 0o700)
@@ -124,10 +124,10 @@ class Files(story.Story):
         self.one.run("apply", "-", stdin=text)
         fleet.wait_until(lambda: len(self.watchers()) == 3, 30, "all are watched")
         time.sleep(3)
-        self.assertIsNone(self.problem("flag"))  # it may come
+        self.assertIsNone(self.problem("flag"))  # the file may be created later
         with open(self.one.log, encoding="utf-8") as log:
-            lines = [line for line in log if said in line]
-        self.assertLessEqual(len(lines), 3)  # missing at first, told to the next network process, and gone again
+            lines = [line for line in log if output in line]
+        self.assertLessEqual(len(lines), 3)  # initially missing, resent to the new network process, missing again
 
     def test_a_folder_that_is_replaced_is_still_watched(self):
         self.add("ingest", "--file", self.folder, "--quiet-for", "200ms")
@@ -139,7 +139,7 @@ class Files(story.Story):
         self.write("again")
         self.assertEqual(self.outputs("ingest", 2)[1], f"file create {self.folder}/again")
 
-    def test_a_storm_of_changes_is_a_few_runs(self):
+    def test_burst_of_changes_is_coalesced_into_few_runs(self):
         self.add("ingest", "--file", self.folder, "--quiet-for", "100ms", "--throttle", "5s")
         for i in range(3000):
             self.write(f"f{i % 300}", str(i))
@@ -155,7 +155,7 @@ class Files(story.Story):
             status = dict(line.split(":\t", 1) for line in file.read().splitlines() if ":\t" in line)
         self.assertNotEqual(status["Uid"].split()[0], "0")
         self.assertEqual(status["NoNewPrivs"], "1")
-        os.kill(pid, 9)  # and is there again
+        os.kill(pid, 9)  # the watcher must be restarted
         fleet.wait_until(lambda: any(other != pid for other, _ in self.watchers()), 20, "a new watch")
         self.one.run("pause", "ingest")
         fleet.wait_until(lambda: not self.watchers(), 20, "no watch of a paused job")
@@ -164,7 +164,7 @@ class Files(story.Story):
         self.one.run("rm", "ingest")
         fleet.wait_until(lambda: not self.watchers(), 20, "no watch of a deleted job")
 
-    def test_the_agent_may_start_anew(self):
+    def test_watch_survives_agent_restart(self):
         self.add("ingest", "--file", self.folder)
         self.one.kill_network_process()
         self.write("while-it-was-away")

@@ -1,4 +1,5 @@
-# test_full_disk.py - no room on the disk: it says so, still stops what people stop, and recovers by itself.
+# test_full_disk.py - on a full disk the agent reports the problem, still accepts requests to stop jobs, and recovers
+# unaided.
 import os
 import shutil
 import subprocess
@@ -11,7 +12,7 @@ SIZE = 8 << 20
 
 
 def mounting_missing(folder):
-    """Why this machine cannot mount a small disk; None when it can."""
+    """Returns the reason why a small file system cannot be mounted here, or None if it can."""
     if os.geteuid() != 0:
         return "not root"
     answer = subprocess.run(["mount", "-t", "tmpfs", "-o", f"size={SIZE}", "tmpfs", folder], check=False,
@@ -22,7 +23,7 @@ def mounting_missing(folder):
     return answer.stderr.strip()
 
 
-class Disk(story.Story):
+class Disk(story.FleetCase):
     def setUp(self):
         os.mkdir(self.fleet.path("try"))
         missing = mounting_missing(self.fleet.path("try"))
@@ -56,11 +57,11 @@ class Disk(story.Story):
     def make_room(self):
         os.remove(os.path.join(self.net, "filler"))
 
-    def test_a_full_disk_stops_new_work_but_not_stopping(self):
+    def test_full_disk_refuses_new_work_but_allows_stopping_jobs(self):
         for name in ("one", "two", "three"):
             self.node.add(name, "--every", "30d", "--", "true")
         self.node.add("tick", "--every", "1s", "--", "true")
-        fleet.wait_until(lambda: self.node.ended("tick", "ok"), 30, "it ticks")
+        fleet.wait_until(lambda: self.node.ended("tick", "ok"), 30, "the periodic job runs")
         self.fill()
         self.noticed()
         self.node.run("pause", "one")
@@ -69,30 +70,30 @@ class Disk(story.Story):
         self.assertTrue(jobs["one"]["paused"])
         self.assertNotIn("two", jobs)
         self.make_room()
-        fleet.wait_until(lambda: self.node.status()["storage"] == "ok", 60, "it recovers by itself")
+        fleet.wait_until(lambda: self.node.status()["storage"] == "ok", 60, "the node recovers by itself")
         self.node.add("after", "--every", "30d", "--", "true")
         now_ms = history.ms_of(self.node.status()["time"])
         fleet.wait_until(lambda: [row for row in self.node.ended("tick", "ok") if history.ms_of(row["due"]) > now_ms],
-                         60, "it ticks again")
+                         60, "the periodic job runs again")
         history.check_every_due_time_once(self.node.runs("tick"), 1000)
-        # What was taken while the disk was full is still there after a restart.
+        # Changes accepted while the disk was full must survive a restart.
         self.node.kill()
         self.node.start()
         jobs = {job["name"]: job for job in self.node.ask("jobs")}
         self.assertTrue(jobs["one"]["paused"])
         self.assertEqual(sorted(jobs), ["after", "one", "three", "tick"])
 
-    def test_a_run_that_was_refused_does_not_come_later(self):
+    def test_refused_run_does_not_start_later(self):
         self.node.add("job", "--every", "30d", "--", "true")
         self.fill()
         self.noticed()
         self.assertIn("disk is full", self.node.run("run", "job", status=fleet.FAILED).stderr)
         self.make_room()
-        fleet.wait_until(lambda: self.node.status()["storage"] == "ok", 60, "it recovers by itself")
+        fleet.wait_until(lambda: self.node.status()["storage"] == "ok", 60, "the node recovers by itself")
         self.node.run("run", "job", "--wait")
         self.assertEqual(len(self.node.runs("job")), 1)
 
-    def test_a_node_starts_on_a_full_disk_without_a_ballast(self):
+    def test_node_starts_on_full_disk_without_reserved_space(self):
         for name in ("one", "two"):
             self.node.add(name, "--every", "30d", "--", "true")
         before = self.node.status()["generation"]
@@ -108,7 +109,7 @@ class Disk(story.Story):
         self.assertGreater(answer["generation"], before)
         self.assertGreater(answer["stored_bytes"], 16 << 10)
         self.make_room()
-        fleet.wait_until(lambda: self.node.status()["storage"] == "ok", 60, "it recovers by itself")
+        fleet.wait_until(lambda: self.node.status()["storage"] == "ok", 60, "the node recovers by itself")
         self.node.run("pause", "one")
         self.node.run("rm", "two")
         self.node.kill()

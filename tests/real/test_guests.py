@@ -1,4 +1,4 @@
-# test_guests.py - a colleague without root at the agent of root: `agent --group`.
+# test_guests.py - access by an unprivileged user to an agent that runs as root (`agent --group`).
 import grp
 import os
 import shutil
@@ -12,8 +12,8 @@ import story
 NOBODY = 65534
 
 
-@unittest.skipUnless(os.geteuid() == 0, "only root can play a colleague")
-class Guests(story.Story):
+@unittest.skipUnless(os.geteuid() == 0, "switching users requires root")
+class GroupAccess(story.FleetCase):
     def colleague(self, *arguments, status=fleet.DONE, groups=(NOBODY,), stdin=""):
         answer = subprocess.run(
             [f"/proc/self/fd/{self.program}", "--dir", self.one.directory, *arguments], pass_fds=[self.program],
@@ -23,13 +23,13 @@ class Guests(story.Story):
         return answer.stdout + answer.stderr
 
     def setUp(self):
-        self.program = os.open(fleet.BINARY, os.O_PATH)  # its folder may be closed to others
+        self.program = os.open(fleet.BINARY, os.O_PATH)  # other users may lack access to the binary's directory
         self.addCleanup(os.close, self.program)
         os.mkdir(self.fleet.path("anna"))
         shutil.chown(self.fleet.path("anna"), NOBODY)
         self.one = self.fleet.node("one")
 
-    def test_a_group_reads_and_does_what_its_keys_allow(self):
+    def test_group_member_can_read_and_act_within_key_scope(self):
         one, add = self.one, ("--every", "1w", "--user", "nobody", "--directory", "/", "--", "echo", "mine")
         one.init()
         self.assertIn("groupadd no-such", one.run("agent", "--group", "no-such", status=fleet.USAGE).stderr)
@@ -51,9 +51,9 @@ class Guests(story.Story):
             file.write("a long enough one\n")
         for command in (("drain",), ("clock", "trust"), ("emit", "deploy", "--as-node"), ("rejoin", "127.0.0.1:1"),
                         ("backup", self.fleet.path("anna/copy"), "--passphrase-file", passphrase)):
-            self.assertIn("in the name of this machine", self.colleague(*command, status=fleet.FAILED))
+            self.assertIn("needs the node's key", self.colleague(*command, status=fleet.FAILED))
         for command in ("leave", "restart"):
-            self.assertIn("run it as", self.colleague(command, status=fleet.FAILED))
+            self.assertIn("run this as", self.colleague(command, status=fleet.FAILED))
         self.assertIn("no problems", one.run("status").stdout)
 
         listen = "--listen", f"{one.listen}:{network.PORT}"

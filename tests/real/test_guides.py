@@ -36,7 +36,7 @@ def documents():
     return glob.glob("*.md", root_dir=fleet.ROOT) + glob.glob("docs/**/*.md", root_dir=fleet.ROOT, recursive=True)
 
 
-class Guides(story.Story):
+class Guides(story.FleetCase):
     def follow(self, path, node):
         """Runs the blocks of one document on `node`, in a scratch directory."""
         folder = self.fleet.path("scratch")

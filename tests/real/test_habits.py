@@ -1,4 +1,4 @@
-# test_habits.py - what a command may do under cron it may do in a job that says so, and in no other.
+# test_habits.py - background processes and privilege gain, which cron permits, work only in jobs that opt in.
 import os
 import shutil
 import unittest
@@ -18,9 +18,10 @@ def read(path):
         return file.read()
 
 
-class Habits(story.Story):
+class CronCompatibility(story.FleetCase):
     def leave_behind(self, node, name, *options):
-        """The ids of three sleepers: in the group of the run, in a session of their own, without environment."""
+        """Runs a job that leaves three processes: in the run's process group, in a new session, and with an empty
+        environment. Returns their pids."""
         path = self.fleet.path(name)
         line = "; ".join(f"{how} sh -c 'echo $$ >> {path}; exec sleep 600' > /dev/null 2>&1 & true"
                          for how in ("", "setsid", "env -i setsid"))
@@ -28,16 +29,16 @@ class Habits(story.Story):
         node.run("run", name, "--wait")
         return [int(word) for word in read(path).split()]
 
-    def test_what_is_left_behind_lives_on_only_where_the_job_says_so(self):
+    def test_background_processes_survive_only_if_job_opts_in(self):
         node = self.fleet.first_node()
         kept = self.leave_behind(node, "kept", "--background", "keep")
         kept += self.leave_behind(node, "limited", "--background", "keep", "--process-limit", "1000")
         node.run("restart")
         killed = self.leave_behind(node, "killed")
-        fleet.wait_until(lambda: not any(map(processes.is_running, killed)), 30, "those of the plain job are gone")
+        fleet.wait_until(lambda: not any(map(processes.is_running, killed)), 30, "the plain job's background processes are gone")
         self.assertEqual([processes.is_running(pid) for pid in kept], [True] * 6)
 
-    def test_a_background_that_goes_on_talking_is_not_killed_for_it(self):
+    def test_background_process_can_keep_writing_output(self):
         node = self.fleet.first_node()
         go, done = self.fleet.path("go"), self.fleet.path("done")
         node.add("talks", *NEVER, "--background", "keep", "--shell",
@@ -47,14 +48,14 @@ class Habits(story.Story):
         node.agent.terminate()
         node.agent.wait()
         open(go, "w", encoding="utf-8").close()
-        fleet.wait_until(lambda: read(done), 30, "it has said all, though its agent is gone")
+        fleet.wait_until(lambda: read(done), 30, "the background process finishes writing after the agent exits")
         fleet.wait_until(lambda: fleet.DRAIN not in [processes.name_of(pid) for pid in processes.descendants_of(os.getpid())
-                                                     if processes.is_running(pid)], 30, "nobody reads any more")
+                                                     if processes.is_running(pid)], 30, "the output reader has exited")
 
     @unittest.skipUnless(IS_ROOT and "NoNewPrivs:\t0" in read("/proc/self/status"), "needs root that may gain privileges")
-    def test_privileges_are_gained_where_the_job_says_so_and_the_machine_allows_it(self):
+    def test_privilege_gain_needs_both_job_and_node_to_allow_it(self):
         if os.statvfs(self.fleet.folder).f_flag & os.ST_NOSUID:
-            self.skipTest("set-user-id means nothing in this folder")
+            self.skipTest("setuid has no effect in this directory")
         program, policy = shutil.copy("/usr/bin/id", self.fleet.path("id")), self.fleet.path("policy")
         os.chmod(program, 0o4755)
         open(policy, "w", encoding="utf-8").close()

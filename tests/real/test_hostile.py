@@ -1,5 +1,5 @@
-# test_hostile.py - a member with a valid key says anything it likes, and strangers hold connections, while an owner dies:
-# the others' jobs go on, and none of their processes ends or grows.
+# test_hostile.py - a job's owner dies while a malicious member attacks and outsiders hold connections open. Jobs must
+# keep running, and no process on an honest node may exit or grow.
 import os
 import socket
 import sqlite3
@@ -15,12 +15,12 @@ import story
 import trio
 
 LIAR = os.environ.get("KATYDID_LIAR", os.path.join(os.path.dirname(fleet.BINARY), "tests", "real", "liar"))
-STRANGERS = 90  # silent connections held to each node
+STRANGERS = 90  # idle connections held open to each node
 SECRET = "correct horse battery staple"
 
 
 class Strangers(threading.Thread):
-    """Connects to each node again and again from an address where no member is, and says nothing."""
+    """Repeatedly connects to each node from a non-member address and sends nothing."""
 
     def __init__(self, source, addresses):
         super().__init__(daemon=True)
@@ -35,7 +35,7 @@ class Strangers(threading.Thread):
                 try:
                     sockets.append(socket.create_connection((address, network.PORT), 1, (self.source, 0)))
                     self.count += 1
-                except OSError:  # the node that died, or one that has enough
+                except OSError:  # the node is dead or at its connection limit
                     pass
             time.sleep(0.01)
         for sockets in held.values():
@@ -43,7 +43,7 @@ class Strangers(threading.Thread):
                 connection.close()
 
 
-class Hostile(trio.Story):
+class Hostile(trio.ThreeNodeCase):
     def setUp(self):
         self.fleet.environment["SECRET_OF_ROOT"] = SECRET
         super().setUp()
@@ -51,21 +51,22 @@ class Hostile(trio.Story):
         for node in self.nodes:
             fleet.wait_until(lambda node=node: trio.alive_count(node) == len(self.nodes) + 1, 30,
                              f"{node.name} sees the rogue")
-        fleet.wait_until(lambda: self.rogue.status()["up_ms"] > 6000, 30, "the rogue may own")
+        fleet.wait_until(lambda: self.rogue.status()["up_ms"] > 6000, 30, "the malicious node is eligible to own jobs")
 
-    def test_jobs_go_on(self):
+    def test_jobs_keep_running_under_attack(self):
         seconds = fleet.count(20, 600)
         watched, owner = self.mark("tick"), self.nodes[0]
         line = f"echo $KATYDID_DUE $(date +%s%3N) >> {self.fleet.path('times')}; {watched.line}"
-        self.job = self.add_owned_by(owner, "tick", "--every", "1s", "--shell", line)  # not the rogue's to own
-        self.rogue.stop()  # from now on only its keys speak
+        # The malicious node must not own this job
+        self.job = self.add_owned_by(owner, "tick", "--every", "1s", "--shell", line)
+        self.rogue.stop()  # from now on the attack tool uses this node's keys
         for node in self.nodes:
-            fleet.wait_until(lambda node=node: trio.alive_count(node) == len(self.nodes), 30, f"{node.name} misses the rogue")
-        fleet.wait_until(lambda: len(watched.starts()) >= 3, 60, "some runs before")
+            fleet.wait_until(lambda node=node: trio.alive_count(node) == len(self.nodes), 30, f"{node.name} sees the rogue as offline")
+        fleet.wait_until(lambda: len(watched.starts()) >= 3, 60, "the job has run a few times")
         pids = {node: node.network_process() for node in self.nodes}
         for pid in pids.values():
             with open(f"/proc/{pid}/environ", encoding="utf-8") as environment:
-                self.assertNotIn(SECRET, environment.read(), "the network process gets no secrets of who started it")
+                self.assertNotIn(SECRET, environment.read(), "the network process must not inherit secrets")
         before = {node: processes.resident_bytes_of(pid) for node, pid in pids.items()}
         strangers = Strangers(f"{self.fleet.network.prefix}.200", [node.address for node in self.nodes])
         strangers.start()
@@ -74,8 +75,8 @@ class Hostile(trio.Story):
                  for node in self.nodes]
         begun_ms = trio.now_ms()
         for liar in liars:
-            said = liar.communicate()[0].strip()
-            self.report("links of a member that says anything", said)
+            output = liar.communicate()[0].strip()
+            self.report("links of a member that says anything", output)
         due_count = (trio.now_ms() - begun_ms) // 1000
         started = {due for due, _, _, _ in watched.starts() if due >= begun_ms}
         self.report("starts of a 1 s job meanwhile", f"{len(started)} of {due_count}")
@@ -84,7 +85,7 @@ class Hostile(trio.Story):
             self.assertEqual(node.find_network_process(), pid, f"{node.name}'s network process lives")
             growth = processes.resident_bytes_of(pid) / before[node]
             self.report(f"memory of {node.name} afterwards", growth, "x", "<= 2")
-            if fleet.count(0, 1):  # sanitizers keep what was freed
+            if fleet.count(0, 1):  # only in full-size runs, since sanitizers retain freed memory
                 self.assertLessEqual(growth, 2)
         self.assertGreater(len(started), due_count // 2, "the job ran meanwhile")
         owner.kill()
@@ -95,14 +96,15 @@ class Hostile(trio.Story):
         self.expel_rogue(self.others(owner))
 
     def report_lateness(self, since_ms):
-        """By the commands' own word: the history has lies in it."""
+        """Reports start delays from timestamps that the commands wrote, because the history contains forged records."""
         with open(self.fleet.path("times"), encoding="ascii") as file:
             times = [(history.ms_of(due), int(started)) for due, started in map(str.split, file)]
         late_ms = sorted(started - due for due, started in times if due >= since_ms)
         self.report("late, p50 / p99 / most", " / ".join(str(late_ms[(len(late_ms) - 1) * p // 100]) for p in (50, 99, 100)), "ms")
 
     def wait_for_starts(self, watched, count):
-        """By others than the first owner, of what is due from now on. Returns how long that took, in seconds."""
+        """Waits until nodes other than the first owner have started `count` new due times. Returns the seconds
+        taken."""
         now_ms, begun = trio.now_ms(), time.monotonic()
         def has_started():
             return len([due for due, _, node, _ in watched.starts() if due > now_ms and node != self.nodes[0].name]) >= count
@@ -110,7 +112,8 @@ class Hostile(trio.Story):
         return time.monotonic() - begun
 
     def expel_rogue(self, nodes):
-        """Nothing of it is left: no member, job, owner, promise or lie, nothing a person has to see to."""
+        """Expels the malicious node and asserts that no membership, ownership, forged record or problem remains of
+        it."""
         rogue = {item["name"]: item["id"] for item in nodes[0].ask("members")["items"]}["rogue"]
         watched = self.mark("tick")
         nodes[0].run("expel", "rogue", "--purge")
@@ -126,11 +129,11 @@ class Hostile(trio.Story):
         self.assertEqual([row for row in rows if row["node"] == "rogue" or row["reason"] == "a lie"], [])
         for node in nodes:
             node.stop()
-            self.assertEqual(stored_about(node, rogue), [], f"{node.name} keeps nothing about it")
+            self.assertEqual(stored_about(node, rogue), [], f"{node.name} stores nothing about the rogue")
 
 
 def stored_about(node, other):
-    """What a stopped node holds for true of another one: that it is there, that it owns a job, what it told of runs."""
+    """Returns what the stopped `node` stores about `other`: membership, job ownership and run records."""
     database = sqlite3.connect(os.path.join(node.directory, "net", "katydid.db"))
     try:
         return [key for key, value in database.execute("SELECT key, value FROM meta UNION ALL "

@@ -1,4 +1,4 @@
-# test_http.py - the API over HTTP: what it tells, whom it refuses, and what a bad client can cost.
+# test_http.py - the HTTP API: responses, access control and resource limits for misbehaving clients.
 import base64
 import contextlib
 import json
@@ -22,7 +22,7 @@ def read_all(connection):
         return file.read()
 
 
-class Api(story.Story):
+class Api(story.FleetCase):
     def setUp(self):
         self.node = self.fleet.node("one")
         self.node.init("--label", "role=storage")
@@ -34,7 +34,7 @@ class Api(story.Story):
                            .replace("\n", "\r\n").encode())
         return read_all(connection).decode()
 
-    def test_it_tells_what_the_command_line_does(self):
+    def test_api_matches_command_line(self):
         self.node.add("lab/talk", "--every", "30d", "--shell", r"printf 'a \42b\42\n\377'; exit 3")
         self.node.run("run", "lab/talk", "--wait", status=fleet.FAILED)
         row, = self.node.runs("lab/talk")
@@ -56,7 +56,7 @@ class Api(story.Story):
         self.assertEqual(web.fetch("/v1/status", headers={"Authorization": f"Bearer {self.http.token}"}).status, 401)
         web.close()
 
-    def test_the_recipes_work_as_printed(self):
+    def test_documented_recipes_work(self):
         self.node.add("backup", "--every", "30d", "--shell", "echo no disk; exit 12")
         self.node.run("run", "backup", "--wait", status=fleet.FAILED)
         with open(f"{fleet.ROOT}/docs/http-api.md", encoding="utf-8") as file:
@@ -65,7 +65,7 @@ class Api(story.Story):
         wanted = ("job backup: failed", "one alive", "backup failed", '"exit_code":12', "no disk",
                   "started run", "", "added", "event: log", "event: watch")
         for recipe, text in zip(recipes, wanted, strict=True):
-            if "/v1/events" in recipe:  # until it has said something
+            if "/v1/events" in recipe:  # the event stream never ends, so wait only for its first output
                 recipe = f"head -n 1 <(exec {recipe}); kill $!"
             script = "\n".join([f'katydid() {{ {shlex.join(self.node.command())} "$@"; }}', *start, recipe])
             typed = subprocess.run(["bash", "-e", "-o", "pipefail", "-c", script], cwd=self.fleet.folder,
@@ -73,12 +73,12 @@ class Api(story.Story):
             self.assertEqual((typed.returncode, text in typed.stdout), (0, True), recipe + typed.stdout + typed.stderr)
         self.assertTrue(self.node.ask("show", "backup")["paused"])
 
-    def test_a_log_comes_as_it_is_written(self):
+    def test_log_is_streamed_live(self):
         gate = self.fleet.path("gate")
         os.mkfifo(gate)
         self.node.add("slow", "--every", "30d", "--shell", f"echo first; cat {gate}")
         self.node.run("run", "slow")
-        fleet.wait_until(lambda: self.http.fetch("/v1/logs/text", job="slow").body == b"first\n", 60, "it has begun")
+        fleet.wait_until(lambda: self.http.fetch("/v1/logs/text", job="slow").body == b"first\n", 60, "the run has started")
         with self.http.open("/v1/logs/events", job="slow") as response:
             events = served.events(response)
             self.assertEqual(next(events)[1]["data"], "first\n")
@@ -87,7 +87,7 @@ class Api(story.Story):
             (_, second), (name, end) = events
         self.assertEqual((second["data"], name, end["exit_status"]), ("second\n", "end", 0))
 
-    def test_only_what_an_operator_signed_is_taken(self):
+    def test_only_operator_signed_records_are_accepted(self):
         two = self.fleet.join("two", self.node, start=False)
         self.node.add("job", "--every", "30d", "--", "true")
         record = self.http.parts("/v1/job", "job", job="job", fields="signed_definition")[0]["signed_definition"]
@@ -101,9 +101,9 @@ class Api(story.Story):
         self.assertEqual([job["name"] for job in two.ask("jobs", status=None)], ["job"])
         for body in ("", "[", '{"records":[]}', '{"records":[1]}', '{"records":["*"]}'):
             self.assertIn("base64", http.ask("/v1/records", body, 400)["end"]["text"])
-        self.assertIn("holds no key", http.ask("/person/apply", "{}", 404)["end"]["text"])
+        self.assertIn("has no operator key", http.ask("/person/apply", "{}", 404)["end"]["text"])
 
-    def test_strangers_and_pages_from_elsewhere_are_refused(self):
+    def test_unauthenticated_and_cross_origin_requests_are_refused(self):
         port = self.http.port
         for headers, status in (({"Authorization": None}, 401), ({"Authorization": "Bearer " + "0" * 48}, 401),
                                 ({"Host": f"evil.example:{port}"}, 421), ({"Host": "localhost.evil.example"}, 421),
@@ -118,17 +118,17 @@ class Api(story.Story):
         self.node.stop()
         self.assertEqual(served.by_agent(self.node).token, self.http.token)
 
-    def test_what_is_no_request_gets_one_clear_answer(self):
-        for query, said in (("limit=-1", "limit cannot"), ("failed=yes", "failed cannot"), ("job=a%00b", "job cannot"),
+    def test_invalid_request_gets_one_clear_error(self):
+        for query, output in (("limit=-1", "value for limit"), ("failed=yes", "value for failed"), ("job=a%00b", "value for job"),
                             ("erase=true", "has no erase"), ("%ff=1", "no such parameter")):
-            self.assertIn(said, self.http.ask(f"/v1/runs?{query}", status=400)["end"]["text"])
-        for start in ("", "a"):  # what repeats the name is cut between two letters
+            self.assertIn(output, self.http.ask(f"/v1/runs?{query}", status=400)["end"]["text"])
+        for start in ("", "a"):  # the error quotes the name and must truncate it at a character boundary
             self.assertIn("no node", self.http.ask("/v1/queue", names=start + 510 * "ä", status=404)["end"]["text"])
-        self.assertIn("name a job or a run", self.http.ask("/v1/logs", status=400)["end"]["text"])
+        self.assertIn("specify a job or a run", self.http.ask("/v1/logs", status=400)["end"]["text"])
         pattern = self.http.ask("/openapi.json")["paths"]["/v1/job"]["get"]["parameters"][0]["schema"]["pattern"]
         for job in ("a", "A.b/c-_", 63 * "a", 64 * "a", "", "-a", "a/b/c"):
             self.assertEqual(self.http.fetch("/v1/job", job=job).status, 404 if re.match(pattern, job) else 400, job)
-        self.assertIn("needs ?job=", self.http.ask("/v1/job", status=400)["end"]["text"])
+        self.assertIn("requires the parameter ?job=", self.http.ask("/v1/job", status=400)["end"]["text"])
         for text, status in (("hello\n\n", 400), ("GET /v1/status HTTP/1.1\nHEAD\nHost: localhost\n\n", 400),
                              ("POST /v1/records HTTP/1.1\nHEAD\nTransfer-Encoding: chunked\n\n0\n\n", 411),
                              ("POST /v1/records HTTP/1.1\nHEAD\nContent-Length: 300000\n\n", 413),
@@ -142,29 +142,29 @@ class Api(story.Story):
         self.assertEqual(self.raw(3 * asked + asked.replace("HEAD\n", "HEAD\nConnection: close\n")).count('"name":"one"'), 4)
 
     def test_damaged_requests_harm_nothing(self):
-        chance, process = random.Random(1), self.node.network_process()
+        rng, process = random.Random(1), self.node.network_process()
         head = f" HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer {self.http.token}\r\nEmpty:\r\n"
         whole = (f"GET /v1/queue?names=one&names=%6Fne&limit=3&job=a/b&fields=node{head}\r\n"
                  f'POST /v1/records{head}Content-Length: 20\r\n\r\n{{"records":["AAAA"]}}').encode()
         for _ in range(fleet.count(400, 20000)):
             text = bytearray(whole)
-            for _ in range(chance.randint(1, 4)):
-                at, start = chance.randrange(len(text)), chance.randrange(len(whole))
-                text[at:at + chance.randint(0, 8)] = chance.choice((chance.randbytes(1), whole[start:start + 20]))
+            for _ in range(rng.randint(1, 4)):
+                at, start = rng.randrange(len(text)), rng.randrange(len(whole))
+                text[at:at + rng.randint(0, 8)] = rng.choice((rng.randbytes(1), whole[start:start + 20]))
             with self.http.connect() as connection, contextlib.suppress(ConnectionError):
                 for piece in (text[:at], text[at:]):
                     connection.sendall(piece)
         self.assertEqual(self.http.fetch("/v1/members").status, 200)
         self.assertEqual(self.node.network_process(), process)
 
-    def test_those_who_hold_on_cost_nobody_an_answer(self):
+    def test_stalled_clients_do_not_block_others(self):
         self.node.add("much", "--every", "30d", "--shell", "seq 900000")
         self.node.run("run", "much", "--wait")
         whole = self.node.run("logs", "much").stdout.encode()
         http, (_, most) = self.http, resource.getrlimit(resource.RLIMIT_NOFILE)
         resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
         silent, deaf = [http.connect() for _ in range(1010)], []
-        for _ in range(14):  # more than are asked for at once
+        for _ in range(14):  # more than the server handles concurrently
             deaf.append(socket.socket())
             deaf[-1].setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 1024)
             deaf[-1].connect((http.host, http.port))
@@ -176,7 +176,7 @@ class Api(story.Story):
         for connection in silent + deaf:
             connection.close()
 
-    def test_records_that_wait_for_the_agent_have_so_much_room(self):
+    def test_pending_record_buffer_is_bounded(self):
         web, process, waiting = served.by_web(self.node), self.node.network_process(), []
         self.addCleanup(web.close)
         os.kill(process, signal.SIGSTOP)
@@ -187,16 +187,16 @@ class Api(story.Story):
             self.addCleanup(waiting[-1].close)
             waiting[-1].sendall(f"POST /v1/records HTTP/1.0\r\nHost: localhost\r\nAuthorization: Bearer {web.token}\r\n"
                                 f"Content-Length: {len(body)}\r\n\r\n{body}".encode())
-            web.fetch("/nothing")  # so that few bodies are read at a time
+            web.fetch("/nothing")  # limits how many request bodies are read at a time
         answered, _, _ = select.select(waiting, [], [], served.PATIENCE_S)
-        self.assertIn(b"too many ask", read_all(answered[0]))
+        self.assertIn(b"too many concurrent", read_all(answered[0]))
 
-    def test_without_its_port_the_node_goes_on(self):
+    def test_node_runs_when_http_port_is_unavailable(self):
         two = self.fleet.join("two", self.node, start=False)
         self.assertIn("never served", two.run("web", "--token", status=fleet.FAILED).stderr)
-        self.assertIn("write a port", two.run("agent", "--http", "nas:80", status=fleet.USAGE).stderr)
+        self.assertIn("expected a port", two.run("agent", "--http", "nas:80", status=fleet.USAGE).stderr)
         two.start("--http", str(self.http.port))
-        self.assertIn(f"no HTTP: {self.http.address}: address already in use", two.log_text())
+        self.assertIn(f"cannot serve HTTP on {self.http.address}: address already in use", two.log_text())
         self.assertIn("choose another", two.run("web", "--port", str(self.http.port), status=fleet.FAILED).stderr)
 
 

@@ -1,4 +1,4 @@
-# test_join.py - machines that join a fleet with a token: once, whatever gets lost, and only where it is from.
+# test_join.py - joining a fleet with a token: use limits, lost messages, and authentication of the inviting node.
 import concurrent.futures
 import os
 import socket
@@ -14,7 +14,7 @@ import story
 
 
 class Listener:
-    """Somebody at an address; `serve` gets each connection, in a thread of its own."""
+    """A TCP server that calls `serve` in a new thread for each connection."""
 
     def __init__(self, address, serve, port=network.PORT):
         self.serve = serve
@@ -38,13 +38,13 @@ class Listener:
                 pass
 
     def close(self):
-        self.socket.shutdown(socket.SHUT_RDWR)  # wakes the thread, which else would hold the port
+        self.socket.shutdown(socket.SHUT_RDWR)  # wake the accept thread so that it releases the port
         self.socket.close()
 
 
-class Joining(story.Story):
+class Joining(story.FleetCase):
     def refusal(self, node, *arguments, status=fleet.FAILED, stdin=""):
-        """The one line of a join that must fail."""
+        """Runs a join that must fail and returns its one-line error."""
         answer = node.run("join", *arguments, status=status, stdin=stdin)
         lines = answer.stderr.splitlines()
         self.assertEqual(len(lines), 1, answer.stderr)
@@ -71,30 +71,30 @@ def members(node):
 
 
 class Members(Joining):
-    def test_two_nodes_of_one_name_are_told(self):
+    def test_duplicate_node_names_are_reported(self):
         one = self.fleet.first_node()
         two = self.fleet.join("two", one)
         self.wait_members([one, two], 2)
-        # Each lets an x in while the other is off.
-        doubles = [self.fleet.node("x1"), self.fleet.node("x2")]
+        # Each node admits a node named x while the other is offline.
+        duplicates = [self.fleet.node("x1"), self.fleet.node("x2")]
         two.stop()
-        doubles[0].run("join", "-", "--name", "x", stdin=self.token(one))
+        duplicates[0].run("join", "-", "--name", "x", stdin=self.token(one))
         one.stop()
         two.start()
-        doubles[1].run("join", "-", "--name", "x", stdin=self.token(two))
-        for node in (one, *doubles):
+        duplicates[1].run("join", "-", "--name", "x", stdin=self.token(two))
+        for node in (one, *duplicates):
             node.start()
         self.wait_members([one, two], 4)
         for node in (one, two):
             self.assertTrue([problem for problem in node.status()["problems"] if "two nodes are named x" in problem])
-        doubles[1].run("leave")
+        duplicates[1].run("leave")
         fleet.wait_until(lambda: not [problem for problem in one.status()["problems"] if "named x" in problem], 30,
                          "one is enough")
 
     def test_three_machines_see_each_other(self):
         one = self.fleet.first_node("one")
         two = self.fleet.join("two", one, "--label", "site=berlin", "--label", "role=gateway")
-        three = self.fleet.join("three", two)  # whoever is in can let others in
+        three = self.fleet.join("three", two)  # any member can invite
         nodes = [one, two, three]
         self.wait_members(nodes, 3)
         seen = [{row["id"]: (row["name"], row["labels"]) for row in members(node)} for node in nodes]
@@ -115,11 +115,11 @@ class Members(Joining):
             node.start()
         self.wait_members(nodes, 3)
 
-    def test_a_machine_whose_keys_nobody_heard_introduces_itself(self):
+    def test_node_with_unknown_keys_introduces_itself(self):
         one = self.fleet.first_node("one")
         two = self.fleet.node("two")
         token = self.token(one)
-        listener = Listener(two.address, swallow_last_words(one.address))
+        listener = Listener(two.address, drop_final_message(one.address))
         two.run("join", "-", "--name", "two", stdin=bearer.redirect(token, listener.place))
         listener.close()
         two.start()
@@ -150,7 +150,8 @@ class Members(Joining):
         with concurrent.futures.ThreadPoolExecutor(count) as pool:
             joins = [pool.submit(join, *pair) for pair in zip(nodes, tokens)]
             for joined in concurrent.futures.as_completed(joins):
-                joined.result().start(wait=False)  # from this thread: an agent ends with the one that started it
+                # Start from this thread, because an agent dies when its parent thread exits
+                joined.result().start(wait=False)
         joined = time.monotonic()
         for node in nodes:
             node.wait_ready()
@@ -164,7 +165,7 @@ class Tokens(Joining):
         self.one = self.fleet.first_node("one")
         self.two, self.three = self.fleet.node("two"), self.fleet.node("three")
 
-    def test_used_twice_at_once_one_machine_is_let_in(self):
+    def test_concurrent_use_of_one_token_admits_one_node(self):
         token = self.token(self.one)
         nodes = [self.two, self.three]
         with concurrent.futures.ThreadPoolExecutor(2) as pool:
@@ -173,34 +174,34 @@ class Tokens(Joining):
         self.assertEqual(sorted(answer.returncode for answer in answers), [fleet.DONE, fleet.FAILED])
         winner = nodes[[answer.returncode for answer in answers].index(fleet.DONE)]
         loser = nodes[1 - nodes.index(winner)]
-        self.assertIn(f"used: by {winner.name} at 20", self.refusal(loser, "-", stdin=token))
+        self.assertIn(f"used by {winner.name} at 20", self.refusal(loser, "-", stdin=token))
 
-    def test_a_token_with_uses_lets_in_so_many(self):
+    def test_multi_use_token_enforces_its_limit(self):
         token = self.token(self.one, "--uses", "2")
         self.two.run("join", "-", "--name", "two", stdin=token)
         self.three.run("join", "-", "--name", "three", stdin=token)
-        self.assertIn("used: by three", self.refusal(self.fleet.node("four"), "-", "--name", "four", stdin=token))
+        self.assertIn("used by three", self.refusal(self.fleet.node("four"), "-", "--name", "four", stdin=token))
 
-    def test_a_lost_reply_costs_no_use(self):
+    def test_lost_reply_does_not_consume_the_token(self):
         token = self.token(self.one)
-        place = self.listen(self.two.address, cut_after_request(self.one.address))
+        place = self.listen(self.two.address, drop_reply(self.one.address))
         self.refusal(self.two, "-", "--name", "two", stdin=bearer.redirect(token, place))
-        fleet.wait_until(lambda: any(row["name"] == "two" for row in members(self.one)), 20, "two was let in")
+        fleet.wait_until(lambda: any(row["name"] == "two" for row in members(self.one)), 20, "two was admitted")
         self.two.run("join", "-", "--name", "two", stdin=token)
         self.assertEqual(len(members(self.one)), 2)
-        self.assertIn("used: by two", self.refusal(self.three, "-", "--name", "three", stdin=token))
+        self.assertIn("used by two", self.refusal(self.three, "-", "--name", "three", stdin=token))
 
     def test_an_expired_token_is_refused(self):
         invited = self.one.ask("invite", "--expires", "1s")
         self.assertEqual(invited["uses"], 1)
         expires = time.strptime(invited["expires"][:19], "%Y-%m-%dT%H:%M:%S")
-        fleet.wait_until(lambda: time.gmtime() > expires and time.gmtime() != expires, 20, "it expires")
-        time.sleep(1)  # the rest of that second
+        fleet.wait_until(lambda: time.gmtime() > expires and time.gmtime() != expires, 20, "the token expires")
+        time.sleep(1)  # wait out the rest of the expiry second
         self.assertIn("expired", self.refusal(self.two, "-", stdin=invited["token"]))
 
-    def test_a_token_cut_or_mistyped_is_refused_before_anything_is_done(self):
+    def test_truncated_or_mistyped_token_is_refused_early(self):
         token = self.token(self.one)
-        for bent, what in ((token[:-1], "cut short"), (token[:40], "cut short"), ("", "no token"), ("hello world", ""),
+        for bent, what in ((token[:-1], "truncated"), (token[:40], "truncated"), ("", "no token"), ("hello world", ""),
                            (token[:50] + ("0" if token[50] != "0" else "1") + token[51:], "checksum"),
                            (token[:50] + "!" + token[51:], "character 51"), (token + token, "")):
             self.assertIn(what, self.refusal(self.two, "-", stdin=bent))
@@ -209,19 +210,19 @@ class Tokens(Joining):
 
     def test_a_token_comes_from_a_file_or_stdin_never_as_an_argument(self):
         token = self.token(self.one)
-        said = self.refusal(self.two, token, status=fleet.USAGE)
-        self.assertIn("katydid join -", said)
-        self.assertNotIn(token, said)
+        output = self.refusal(self.two, token, status=fleet.USAGE)
+        self.assertIn("katydid join -", output)
+        self.assertNotIn(token, output)
         with open(self.fleet.path("token"), "w", encoding="ascii") as file:
             file.write(token)
         self.two.run("join", self.fleet.path("token"), "--name", "two")
 
-    def test_a_name_that_is_taken_is_refused_and_another_is_not(self):
+    def test_name_in_use_is_refused_and_another_is_accepted(self):
         token = self.token(self.one)
         self.assertIn("--name", self.refusal(self.two, "-", "--name", "one", stdin=token))
         self.two.run("join", "-", "--name", "two", stdin=token)
 
-    def test_who_is_a_member_does_not_join_again(self):
+    def test_member_cannot_join_again(self):
         self.two.run("join", "-", "--name", "two", stdin=self.token(self.one))
         answer = self.two.run("join", "-", "--name", "two", stdin=self.token(self.one), status=fleet.FAILED)
         self.assertIn(self.two.directory, answer.stderr)
@@ -242,9 +243,10 @@ class Tokens(Joining):
             self.assertIn(what, answer.stderr)
             self.assertEqual(answer.stdout, "")
         token = self.token(self.one, "--operator", berlin, "--label", "site=berlin")
-        self.two.run("join", "-", "--name", "two", stdin=token)  # the log has grown since the fleet was made
+        # The authority log has grown since the fleet was created
+        self.two.run("join", "-", "--name", "two", stdin=token)
 
-    def test_options_that_make_no_sense_are_refused(self):
+    def test_invalid_options_are_refused(self):
         for options in (["--uses", "0"], ["--uses", "x"], ["--expires", "0s"], ["--expires", "soon"], ["--label", "site"],
                         ["--label", "a b=c"], ["--label", "a=1", "--label", "a=2"]):
             answer = self.one.run("invite", *options, status=fleet.USAGE)
@@ -260,16 +262,16 @@ class Impostors(Joining):
     def test_another_member_of_the_fleet_is_not_the_inviter(self):
         three = self.fleet.join("three", self.one)
         bent = bearer.redirect(self.token_text, (three.address, network.PORT))
-        self.assertIn("no open invite", self.refusal(self.two, "-", stdin=bent))
+        self.assertIn("no valid invite", self.refusal(self.two, "-", stdin=bent))
 
     def test_a_machine_of_another_fleet_is_not_the_inviter(self):
         other = self.fleet.node("other")
         other.run("--keys", self.fleet.path("other-keys"), "init", "--name", "other")
         other.start()
         bent = bearer.redirect(self.token_text, (other.address, network.PORT))
-        self.assertIn("no open invite", self.refusal(self.two, "-", stdin=bent))
+        self.assertIn("no valid invite", self.refusal(self.two, "-", stdin=bent))
 
-    def test_noise_silence_and_closed_ports_lead_to_the_next_address(self):
+    def test_garbage_timeout_and_closed_port_fall_back_to_next_address(self):
         address = self.two.address
         talkers = (lambda connection: connection.sendall(b"HTTP/1.1 400 Bad Request\r\n\r\n"),
                    lambda connection: connection.sendall(b"\xff" * 100000),
@@ -278,14 +280,14 @@ class Impostors(Joining):
         for place in places:
             self.addCleanup(place.close)
         bent = [place.place for place in places]
-        said = self.refusal(self.two, "-", stdin=bearer.redirect(self.token_text, *bent, (address, 1)))
+        output = self.refusal(self.two, "-", stdin=bearer.redirect(self.token_text, *bent, (address, 1)))
         for host, port in bent:
-            self.assertIn(f"{host}:{port}", said)
-        self.assertIn("refused", said)
+            self.assertIn(f"{host}:{port}", output)
+        self.assertIn("refused", output)
         self.two.run("join", "-", "--name", "two",
                      stdin=bearer.redirect(self.token_text, *bent, (self.one.address, network.PORT)))
 
-    def test_no_list_of_processes_shows_a_token(self):
+    def test_token_never_appears_in_process_list(self):
         met = threading.Event()
         release = threading.Event()
 
@@ -319,7 +321,7 @@ def read(path):
 
 
 def relay(connection, address, upward, downward):
-    """Passes on what the two functions let through, until one side closes."""
+    """Proxies a connection through the filters `upward` and `downward` until one side closes."""
     with socket.create_connection((address, network.PORT)) as inviter:
         def down():
             try:
@@ -337,8 +339,8 @@ def relay(connection, address, upward, downward):
 MESSAGE_1, MESSAGE_2 = 4 + 32 + 64, 4 + 32 + 48 + 16
 
 
-def cut_after_request(address):
-    """Lets the handshake through, then loses what the inviter says."""
+def drop_reply(address):
+    """Returns a proxy handler that passes the handshake and then drops the inviting node's reply."""
     def serve(connection):
         count = 0
 
@@ -352,8 +354,8 @@ def cut_after_request(address):
     return serve
 
 
-def swallow_last_words(address):
-    """Lets all through but what the machine says after it was let in."""
+def drop_final_message(address):
+    """Returns a proxy handler that drops only what the joining node sends after it was admitted."""
     def serve(connection):
         is_told = False
 

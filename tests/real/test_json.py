@@ -53,7 +53,7 @@ def stable(value, without=()):
     return value
 
 
-class OneSchema(story.Story):
+class OneSchema(story.FleetCase):
     maxDiff = None
 
     def setUp(self):

@@ -1,4 +1,4 @@
-# test_keys.py - what docs/security.md says to type when a key, a token or a machine is lost, typed as it stands there.
+# test_keys.py - runs the recovery procedures of docs/security.md verbatim: lost or stolen keys, tokens and nodes.
 import os
 import re
 import stat
@@ -12,15 +12,15 @@ HELLO = ["--every", "1s", *fleet.USER, "--", "true"]
 
 
 def procedures():
-    """The commands below each `###` of docs/security.md."""
+    """Returns the commands under each `###` heading of docs/security.md, by title."""
     with open(os.path.join(fleet.ROOT, "docs", "security.md"), encoding="utf-8") as file:
         sections = file.read().split("\n### ")[1:]
     return {section.split("\n")[0]: [line.split("  #")[0].strip() for block in re.findall(r"```sh\n(.*?)```", section, re.S)
                                      for line in block.splitlines()] for section in sections}
 
 
-class Procedures(story.Story):
-    """Two machines; everybody types on the first one, each with their own keys."""
+class Procedures(story.FleetCase):
+    """Two nodes. All operators run their commands on the first node, each with their own keys."""
 
     def setUp(self):
         self.one = self.fleet.first_node("one")
@@ -33,8 +33,8 @@ class Procedures(story.Story):
             file.write(f'#!/bin/sh\nexec "{fleet.BINARY}" --dir "{self.one.directory}" "$@"\n')
         os.chmod(path, stat.S_IRWXU)
 
-    def walk(self, title, keys=None):
-        """Types what stands below that title, in one folder; returns what each command said."""
+    def run_procedure(self, title, keys=None):
+        """Runs the commands of the section `title` in one directory and returns the output of each."""
         commands = procedures()[title]
         self.assertTrue(0 < len(commands) <= 4, commands)
         return [self.type(command, keys) for command in commands]
@@ -55,7 +55,7 @@ class Procedures(story.Story):
         fleet.wait_until(lambda: self.one.runs(job) and self.one.runs(job)[0]["outcome"] == outcome, 30,
                          f"{job} is {outcome}")
 
-    def test_a_new_operator_comes_and_goes(self):
+    def test_operator_is_added_and_removed(self):
         bobs = self.fleet.path("bobs-keys")
         request, grant = procedures()["Add an operator"]
         self.type(request, bobs)
@@ -65,14 +65,14 @@ class Procedures(story.Story):
         self.one.run("--operator", key, "add", "old", *HELLO)
         self.one.run("--operator", key, "rm", "old")
         self.wait_outcome("report", "ok")
-        said = self.walk("An operator leaves")
-        self.assertIn("report", said[0])
+        output = self.run_procedure("An operator leaves")
+        self.assertIn("report", output[0])
         self.assertEqual(self.states()["bob"], "revoked")
         self.wait_outcome("report", "ok")
         self.one.run("--operator", key, "rm", "report", status=fleet.FAILED)
-        self.assertEqual([job["name"] for job in self.one.ask("jobs")], ["report"])  # what was deleted stays so
+        self.assertEqual([job["name"] for job in self.one.ask("jobs")], ["report"])  # deleted jobs stay deleted
 
-    def test_a_stolen_key_stops_what_it_signed_until_somebody_has_read_it(self):
+    def test_jobs_signed_by_stolen_key_stop_until_reviewed(self):
         key = self.one.operator("bob")
         self.one.run("--operator", key, "add", "report", *HELLO)
         self.wait_outcome("report", "ok")
@@ -85,28 +85,28 @@ class Procedures(story.Story):
             self.type(command.replace("JOB", "report"))
         self.wait_outcome("report", "ok")
 
-    def test_a_leaked_token_lets_nobody_in(self):
+    def test_leaked_token_is_revoked(self):
         token = self.one.run("invite", "--label", "site=berlin").stdout
         self.assertEqual([row["labels"] for row in self.one.ask("invite", "--list")], ["site=berlin"])
         for command in procedures()["An invite token leaked"][:2]:
             self.type(command)
         self.assertEqual(self.one.ask("invite", "--list"), [])
         answer = self.fleet.node("two").run("join", "-", "--name", "two", stdin=token, status=fleet.FAILED)
-        self.assertIn("taken back", answer.stderr)
-        self.fleet.join("two", self.one)  # a new one does
+        self.assertIn("was revoked", answer.stderr)
+        self.fleet.join("two", self.one)  # a new token still works
 
-    def test_a_stolen_machine_is_out_and_its_token_too(self):
+    def test_stolen_node_is_expelled_and_its_token_revoked(self):
         thief = self.fleet.join("gw-1", self.one)
         fleet.wait_until(lambda: trio.alive_count(self.one) == 2, 30, "both see each other")
         token = thief.run("invite").stdout
         fleet.wait_until(lambda: self.one.ask("invite", "--list"), 30, "the invite is known")
-        self.walk("A node was stolen")
+        self.run_procedure("A node was stolen")
         self.assertEqual(self.one.ask("invite", "--list"), [])
         self.assertNotIn("alive", [row["state"] for row in self.one.ask("members")["items"] if row["name"] == "gw-1"])
         self.fleet.node("two").run("join", "-", "--name", "two", stdin=token, status=None)
         self.assertNotIn("two", [row["name"] for row in self.one.ask("members")["items"]])
 
-    def test_another_machine_takes_the_place_of_a_dead_one(self):
+    def test_dead_node_is_replaced(self):
         old = self.fleet.join("gw-1", self.one, "--label", "site=berlin")
         self.one.add("pinned", "--every", "1s", "--node", "gw-1", "--", "true")
         self.wait_outcome("pinned", "ok")
@@ -119,18 +119,18 @@ class Procedures(story.Story):
         trio.wait_for_run(new, "pinned")
         members = {row["name"]: (row["state"], row["labels"]) for row in self.one.ask("members")["items"]}
         self.assertEqual(members["gw-1"], ("alive", {"site": "berlin"}))
-        old.start()  # the old disk
-        fleet.wait_until(lambda: "was expelled" in " ".join(old.status()["problems"]), 30, "it is out")
+        old.start()  # start the replaced node from its old disk
+        fleet.wait_until(lambda: "was expelled" in " ".join(old.status()["problems"]), 30, "the node is expelled")
 
-    def test_without_the_root_key_the_spare_one_goes_on(self):
+    def test_spare_key_replaces_lost_root_key(self):
         os.rename(os.path.join(self.fleet.keys, "spare-root.key"), os.path.join(self.folder, "spare-root.key"))
         os.rename(os.path.join(self.fleet.keys, "root.key"), self.fleet.path("lost"))
-        self.walk("The root key is lost")
+        self.run_procedure("The root key is lost")
         request = self.one.run("key", "request", "anna", "--out", self.fleet.path("anna.key")).stdout
         self.one.run("key", "grant", "-", "--root", self.fleet.path("lost"), stdin=request, status=fleet.FAILED)
         self.one.run("key", "grant", "-", "--root", os.path.join(self.folder, "spare-root.key"), stdin=request)
 
-    def test_who_lost_the_operator_key_goes_on_with_another(self):
+    def test_lost_operator_key_is_replaced(self):
         self.one.add("report", "--every", "1s", "--", "true")
         mine = self.one.ask("key", "list")[0]["name"]
         keys = self.fleet.path("new-machine")
@@ -141,9 +141,9 @@ class Procedures(story.Story):
         self.assertEqual(self.states(), {mine: "revoked", "anna": "valid"})
         self.wait_outcome("report", "ok")
         root = os.path.join(self.fleet.keys, "root.key")
-        self.assertIn("nobody may sign now", self.one.run("key", "revoke", "anna", "--root", root).stderr)
+        self.assertIn("no operator is left", self.one.run("key", "revoke", "anna", "--root", root).stderr)
 
-    def test_a_term_ends_for_what_was_signed_too(self):
+    def test_key_expiry_also_applies_to_what_it_signed(self):
         key = self.one.operator("carl", "--expires", "never")
         self.one.run("--operator", key, "add", "report", *HELLO)
         self.wait_outcome("report", "ok")
@@ -154,12 +154,12 @@ class Procedures(story.Story):
         self.one.run("key", "grant", "carl", "--expires", "never")
         self.wait_outcome("report", "ok")
 
-    def test_an_ended_key_is_named_until_it_is_closed(self):
+    def test_expired_key_is_reported_until_closed(self):
         def named():
             return [line for line in self.one.status()["problems"] if "operator carl has expired" in line]
         self.one.operator("carl", "--expires", "never")
         self.one.run("key", "grant", "carl", "--expires", "in 2s")
-        fleet.wait_until(named, 30, "the term is over")
+        fleet.wait_until(named, 30, "the key has expired")
         self.type(re.search("`(.*?)`", named()[0]).group(1))
         self.assertEqual((self.states()["carl"], named()), ("revoked", []))
 

@@ -1,4 +1,4 @@
-# test_kill.py - kill -9 at any moment: nothing acknowledged is lost, every due time has its outcome.
+# test_kill.py - SIGKILL at random moments loses no acknowledged change, and every due time gets an outcome.
 import os
 import random
 import sqlite3
@@ -12,19 +12,19 @@ import story
 import trio
 
 
-class Settling(story.Story):
-    """What becomes of a run that is under way when a process dies."""
+class RunRecovery(story.FleetCase):
+    """Tests what happens to a run in progress when one of the agent's processes dies."""
 
     def setUp(self):
         self.node = self.fleet.first_node()
         self.mark = self.fleet.path("mark")
 
     def start_slow_job(self, *options):
-        """Writes a line when it starts and takes three seconds."""
+        """Starts a job that writes a line on startup and then runs for three seconds."""
         self.node.add("slow", "--every", "30d", *options, "--shell",
                       f"echo begin; echo $$ >> {self.mark}; sleep 3; echo end")
         self.node.run("run", "slow")
-        return int(fleet.wait_until(self.starts, 30, "it runs")[0])
+        return int(fleet.wait_until(self.starts, 30, "the job runs")[0])
 
     def starts(self):
         if not os.path.exists(self.mark):
@@ -33,9 +33,9 @@ class Settling(story.Story):
             return file.read().split()
 
     def ended(self):
-        return fleet.wait_until(lambda: self.node.ended("slow"), 60, "it ended")[0]
+        return fleet.wait_until(lambda: self.node.ended("slow"), 60, "the run ended")[0]
 
-    def test_a_new_network_process_adopts_what_runs(self):
+    def test_new_network_process_adopts_running_jobs(self):
         self.start_slow_job()
         first = self.node.network_process()
         self.node.kill_network_process()
@@ -48,17 +48,17 @@ class Settling(story.Story):
         self.assertEqual(len(self.starts()), 1)
         self.assertNotEqual(self.node.network_process(), first)
 
-    def test_not_a_line_is_lost_or_doubled_however_often_it_is_killed(self):
+    def test_repeated_kills_neither_lose_nor_duplicate_output(self):
         lines, kills = fleet.count(1500, 3000), 0
         self.node.add("count", "--every", "30d", "--shell",
                       f"for i in $(seq {lines}); do echo out $i; echo err $i >&2; sleep 0.01; done")
         self.node.run("run", "count")
-        fleet.wait_until(lambda: self.node.runs("count"), 30, "it is claimed")
-        chance = random.Random(1)
+        fleet.wait_until(lambda: self.node.runs("count"), 30, "the run is claimed")
+        rng = random.Random(1)
         while not self.node.run("status", status=None).returncode in (fleet.DONE, fleet.FAILED) or \
                 not self.node.ended("count"):
-            time.sleep(chance.uniform(0, 0.3))  # when it strikes is what is varied
-            if kills < 6:  # each waits twice as long for the next process
+            time.sleep(rng.uniform(0, 0.3))  # randomize the moment of the kill
+            if kills < 6:  # the restart delay doubles with each kill
                 self.node.kill_network_process()
                 kills += 1
         self.assertEqual(self.node.ended("count")[0]["outcome"], "ok")
@@ -68,19 +68,19 @@ class Settling(story.Story):
                              [f"{stream} {i + 1}" for i in range(lines)])
         self.assertEqual(kills, 6)
 
-    def test_a_run_that_nobody_knows_any_more_does_not_wait_for_a_reader(self):
+    def test_orphaned_run_does_not_block_on_its_output(self):
         gate, done = self.fleet.path("gate"), self.fleet.path("done")
         self.node.add("much", "--every", "30d", "--shell",
                       f"echo $$ >> {self.mark}; while [ ! -e {gate} ]; do sleep 0.02; done; "
                       f"head -c 3000000 /dev/zero; head -c 3000000 /dev/zero >&2; : > {done}")
         self.node.run("run", "much")
-        fleet.wait_until(self.starts, 30, "it runs")
+        fleet.wait_until(self.starts, 30, "the job runs")
         self.node.run("rm", "much")
         self.node.kill_network_process()
         self.node.wait_ready()
         with open(gate, "w", encoding="ascii"):
             pass
-        fleet.wait_until(lambda: os.path.exists(done), 30, "it ends")
+        fleet.wait_until(lambda: os.path.exists(done), 30, "the run ends")
 
     def test_a_run_dies_with_its_runner_and_is_reported(self):
         job = self.start_slow_job("--on-lost", "report")
@@ -95,13 +95,13 @@ class Settling(story.Story):
         self.start_slow_job()
         self.node.kill()
         self.node.start()
-        row = fleet.wait_until(lambda: self.node.ended("slow", "ok"), 60, "it was repeated")[0]
+        row = fleet.wait_until(lambda: self.node.ended("slow", "ok"), 60, "the run was repeated")[0]
         self.assertEqual(row["attempt"], 2)
         self.assertEqual(len(self.starts()), 2)
 
 
-class Ranges(story.Story):
-    """What comes every second is written down every ten; nothing of it is lost meanwhile."""
+class Ranges(story.FleetCase):
+    """Runs of a job that is due every second are written in batches every 10 s. A crash must not lose a batch."""
 
     def setUp(self):
         self.node, self.mark = self.fleet.first_node(), self.fleet.path("mark")
@@ -115,16 +115,16 @@ class Ranges(story.Story):
 
     def wait_for_more(self, count):
         before = len(self.ran())
-        fleet.wait_until(lambda: len(self.ran()) >= before + count, 60, f"it ran {count} times more")
+        fleet.wait_until(lambda: len(self.ran()) >= before + count, 60, f"the job ran {count} more times")
 
     def count_records(self):
-        """Of claims, results and verdicts, in the database of an agent that was stopped."""
+        """Returns the number of claims, results and skip records in the database of a stopped agent."""
         store = sqlite3.connect(os.path.join(self.node.directory, "net", "katydid.db"))
         counted = dict(store.execute("SELECT kind, COUNT(*) FROM ledger GROUP BY kind").fetchall())
         store.close()
         return [counted.get(kind, 0) for kind in (64, 66, 67)]
 
-    def test_seconds_are_written_as_ranges(self):
+    def test_per_second_runs_are_stored_as_ranges(self):
         self.wait_for_more(31)
         self.node.stop()
         claims, results, verdicts = self.count_records()
@@ -134,18 +134,18 @@ class Ranges(story.Story):
         self.assertLessEqual(results, ran / 10 + 3)
         self.assertLessEqual(claims, ran / 10 + 3)
 
-    def test_a_kill_loses_no_end_that_was_held(self):
+    def test_kill_loses_no_buffered_result(self):
         self.wait_for_more(6)
         self.node.kill_network_process()
         self.wait_for_more(16)
         self.node.kill()
         held = self.ran()
         self.node.start()
-        rows = fleet.wait_until(lambda: self.settled(held[-1]), 60, "all that ran is told")
+        rows = fleet.wait_until(lambda: self.settled(held[-1]), 60, "all runs are reported")
         again = [due for due in held[:-1] if self.ran().count(due) > 1]
-        self.assertEqual(again, [], "what had ended ran again")
+        self.assertEqual(again, [], "a finished run was repeated")
         outcomes = {due: row["outcome"] for due, row in history.due_times(rows)}
-        for due in held[:-1]:  # the last one may have been killed while it ran
+        for due in held[:-1]:  # the last run may have been killed in progress
             self.assertEqual(outcomes[due], "ok", f"due {history.text_of(due)}")
         self.wait_for_more(12)
         self.node.stop()
@@ -159,9 +159,9 @@ class Ranges(story.Story):
         return None if is_open else rows
 
 
-class Killing(story.Story):
+class RandomKills(story.FleetCase):
     def test_nothing_acknowledged_is_lost(self):
-        chance = fleet.seeded_random()
+        rng = fleet.seeded_random()
         node, mark = self.fleet.first_node(), trio.Mark(self.fleet.path("mark"))
         node.add("tick", "--every", "1s", "--shell", mark.line)
         node.add("long", "--every", "3s", "--busy", "skip", "--shell", "echo begin; sleep 2; echo end")
@@ -169,8 +169,8 @@ class Killing(story.Story):
         person.start()
         rounds = fleet.count(40, 200)
         for _ in range(rounds):
-            time.sleep(chance.uniform(0.05, 1.5))  # when it strikes is what is varied; nothing waits for it
-            self.strike(node, chance.choice(("runner", "network process", "both")))
+            time.sleep(rng.uniform(0.05, 1.5))  # randomize the moment of the kill
+            self.kill_victim(node, rng.choice(("runner", "network process", "both")))
         person.finish()
         node.wait_ready()
         self.assertEqual(person.losses(node, "tick", "long"), [])
@@ -178,7 +178,7 @@ class Killing(story.Story):
         self.report("kill -9 of a loaded node", rounds, "rounds", "200")
         self.report("acknowledged changes lost", 0, "", "0")
 
-    def strike(self, node, victim):
+    def kill_victim(self, node, victim):
         if victim == "network process":
             pid = node.find_network_process()
             if pid:
@@ -190,8 +190,8 @@ class Killing(story.Story):
     def check_history(self, node, mark):
         for job, period_ms in (("tick", 1000), ("long", 3000)):
             now_ms = history.ms_of(node.status()["time"])
-            # All that was due when the last agent came up is settled soon, without anybody's help.
-            rows = fleet.wait_until(lambda: self.settled(node, job, now_ms), 60, f"{job} is settled")
+            # Asserts that everything due before the last agent start soon gets an outcome without operator action.
+            rows = fleet.wait_until(lambda: self.settled(node, job, now_ms), 60, f"every due time of {job} has an outcome")
             due_count = history.check_every_due_time_once(rows, period_ms)
             history.check_never_early(rows)
             self.report(f"due times of {job}, each with one outcome", due_count, str(history.outcomes(rows)))

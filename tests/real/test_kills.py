@@ -1,4 +1,4 @@
-# test_kills.py - nodes of a fleet are killed at any moment, under load: nothing acknowledged is lost.
+# test_kills.py - kills random nodes of a fleet under load and checks that no acknowledged change is lost.
 import json
 import time
 
@@ -10,9 +10,9 @@ import story
 import trio
 
 
-class Kills(trio.Story):
+class Kills(trio.ThreeNodeCase):
     def test_nothing_acknowledged_is_lost(self):
-        self.chance, self.back_at, self.told = fleet.seeded_random(), {}, {}
+        self.chance, self.back_at, self.reported = fleet.seeded_random(), {}, {}
         self.tick = self.mark("tick")
         self.nodes[0].add("tick", "--every", "1s", "--shell", self.tick.line)
         self.nodes[1].add("long", "--every", "3s", "--shell", "echo begin; sleep 2; echo end")
@@ -20,7 +20,7 @@ class Kills(trio.Story):
         self.person.start()
         rounds = fleet.count(40, 200)
         for _ in range(rounds):
-            self.strike()
+            self.kill_random_node()
             self.watch()
         self.person.finish()
         while self.back_at:
@@ -30,11 +30,11 @@ class Kills(trio.Story):
         self.check_history("long", 3000)
         self.check_starts()
         self.report("kill -9 of a node of a loaded fleet", rounds, "rounds", "200")
-        self.report("acknowledged changes and outcomes lost", 0, f"of {len(self.person.added) + len(self.told)}", "0")
+        self.report("acknowledged changes and outcomes lost", 0, f"of {len(self.person.added) + len(self.reported)}", "0")
 
-    def strike(self):
-        """Kills one node that runs, some time from now; meanwhile others come back."""
-        until = time.monotonic() + self.chance.uniform(0.05, 1.5)  # when it strikes is what is varied
+    def kill_random_node(self):
+        """Kills one running node after a random delay, restarting other nodes in the meantime."""
+        until = time.monotonic() + self.chance.uniform(0.05, 1.5)  # randomize the moment of the kill
         while time.monotonic() < until or len(self.back_at) == len(self.nodes):
             self.revive()
             time.sleep(0.02)
@@ -46,7 +46,7 @@ class Kills(trio.Story):
                 processes.send(pid, 9)
             return
         node.kill() if victim == "both" else node.kill_runner()
-        # A service manager starts it again at once; sometimes the machine was off for longer.
+        # Usually a service manager restarts the agent at once, but sometimes the host stays down longer.
         down_s = self.chance.uniform(0, 1) if self.chance.random() < 0.8 else self.chance.uniform(4, 8)
         self.back_at[node] = time.monotonic() + down_s
 
@@ -57,12 +57,12 @@ class Kills(trio.Story):
                 node.start(wait=False)
 
     def watch(self):
-        """Remembers outcomes that somebody was told."""
+        """Queries a random node and records the outcomes that it reports."""
         answer = self.chance.choice(self.nodes).run("--json", "runs", "tick", "--limit", "20", status=None)
         if answer.returncode in (fleet.DONE, fleet.PARTIAL):
             for row in json.loads(answer.stdout)["items"]:
                 if row["outcome"] and "count" not in row:
-                    self.told[row["due"]] = row["outcome"]
+                    self.reported[row["due"]] = row["outcome"]
 
     def check_table(self):
         for node in self.nodes:
@@ -72,16 +72,16 @@ class Kills(trio.Story):
             self.assertEqual(self.person.losses(node, "tick", "long"), [], node.name)
 
     def check_history(self, job, period_ms):
-        # All that was due when the last agent came up is settled soon, without anybody's help.
+        # Asserts that everything due before the last agent start soon gets an outcome without operator action.
         for node in self.nodes:
             rows = trio.wait_settled(node, job, 60)
             count = history.check_every_due_time_once(rows, period_ms)
             history.check_never_early(rows)
             if job == "tick":
                 now = {history.text_of(due): row["outcome"] for due, row in history.due_times(rows)}
-                fallen = {due: (told, now.get(due)) for due, told in self.told.items()
-                          if history.rank(now.get(due)) < history.rank(told)}
-                self.assertFalse(fallen, f"outcomes that {node.name} tells worse than somebody was told")
+                fallen = {due: (reported, now.get(due)) for due, reported in self.reported.items()
+                          if history.rank(now.get(due)) < history.rank(reported)}
+                self.assertFalse(fallen, f"{node.name} reports lower outcomes than were reported earlier")
         self.report(f"due times of {job}, each with one outcome", count, str(history.outcomes(rows)))
 
     def check_starts(self):

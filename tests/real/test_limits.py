@@ -1,12 +1,12 @@
-# test_limits.py - a machine that allows few open files: more runs at once than it can hold wait for each other.
+# test_limits.py - with a low limit on open files, runs that do not fit wait for others to finish.
 import fleet
 import story
 
 OPEN_FILES = 256
-JOBS = 45  # of which 32 fit
+JOBS = 45  # only 32 can run at once
 
 
-class FewFiles(story.Story):
+class FewFiles(story.FleetCase):
     def test_runs_wait_and_the_network_process_can_be_started_again(self):
         node = self.fleet.node("one")
         node.prefix = [*node.prefix, "prlimit", f"--nofile={OPEN_FILES}:{OPEN_FILES}"]
@@ -19,8 +19,8 @@ class FewFiles(story.Story):
             node.run("run", name)
         before = node.network_process()
         node.kill_network_process()
-        fleet.wait_until(lambda: node.find_network_process() not in (None, before), 30, "there is another one")
-        rows = fleet.wait_until(lambda: len(node.ended(None)) == JOBS and node.ended(None), 120, "all have run")
+        fleet.wait_until(lambda: node.find_network_process() not in (None, before), 30, "a new network process is running")
+        rows = fleet.wait_until(lambda: len(node.ended(None)) == JOBS and node.ended(None), 120, "all jobs have run")
         self.assertEqual({row["outcome"] for row in rows}, {"ok"})
 
 

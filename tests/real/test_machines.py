@@ -1,4 +1,4 @@
-# test_machines.py - disks that are copied or put back, machines set up anew, machines that are taken out.
+# test_machines.py - cloned disks, restored disks, reinstalled nodes and expelled nodes.
 import collections
 import os
 import shutil
@@ -11,7 +11,7 @@ import test_keys
 import trio
 
 
-class Machines(story.Story):
+class Machines(story.FleetCase):
     def problems(self, node):
         return " ".join(node.status()["problems"])
 
@@ -31,7 +31,7 @@ class Machines(story.Story):
         before = len(self.lines(path))
         fleet.wait_until(lambda: len(self.lines(path)) >= before + more, 60, f"{more} more runs")
 
-    def test_a_copied_machine_is_told_and_healed(self):
+    def test_cloned_node_is_reported_and_repaired(self):
         one = self.fleet.first_node()
         two = self.fleet.join("two", one)
         mark = self.fleet.path("mark")
@@ -42,28 +42,29 @@ class Machines(story.Story):
         two.start()
         self.wait_lines(mark, 3)
         clone.start()
-        # Which of two that started within seconds goes on is theirs to settle.
+        # If both started within seconds of each other, either one may become the passive clone.
         copy = fleet.wait_until(lambda: next((node for node in (two, clone) if "this is a clone of node two" in
-                                              self.problems(node)), None), 30, "one of the two is told")
+                                              self.problems(node)), None), 30, "one of the two is reported as a clone")
         other = two if copy is clone else clone
         for node in (one, other):
             fleet.wait_until(lambda node=node: f"the clone at {copy.address}" in self.problems(node), 30,
-                             f"{node.name} tells where the copy is")
+                             f"{node.name} reports the clone's address")
         self.assertFalse(copy.status()["takes_work"])
         self.wait_lines(mark, 3)
         runs = collections.Counter(self.lines(mark))
-        self.assertEqual([run for run, count in runs.items() if count > 1], [])  # two runs have two names
-        # One command makes it a machine of its own.
+        self.assertEqual([run for run, count in runs.items() if count > 1], [])  # each run has a unique id
+        # One command turns the clone into a separate node.
         token = one.run("invite").stdout
         copy.run("join", "--anew", "--name", "three", "-", stdin=token)
-        answer = copy.run("join", "--anew", "-", stdin=token, status=1)  # used: it costs nobody the new node
-        self.assertIn("is still there", answer.stderr)
+        # A used token must fail without destroying the new node
+        answer = copy.run("join", "--anew", "-", stdin=token, status=1)
+        self.assertIn("is unchanged", answer.stderr)
         copy.start()
         for node in (one, two, clone):
-            fleet.wait_until(lambda node=node: not node.status()["problems"], 90, f"all is well at {node.name}")
+            fleet.wait_until(lambda node=node: not node.status()["problems"], 90, f"{node.name} reports no problems")
             fleet.wait_until(lambda node=node: list(self.states(node).values()) == ["alive"] * 3, 30, "three members")
 
-    def test_a_copy_with_the_host_name_of_its_original_is_healed_as_it_is_told(self):
+    def test_clone_with_same_host_name_is_repaired_by_suggested_command(self):
         one = self.fleet.first_node()
         two, clone = self.fleet.node("two"), self.fleet.node("clone")
         name = two.ask("join", "-", stdin=one.run("invite").stdout)["node"]
@@ -71,46 +72,46 @@ class Machines(story.Story):
         two.start()
         clone.start()
         copy = fleet.wait_until(lambda: next((node for node in (two, clone) if "this is a clone" in self.problems(node)), None),
-                                60, "one of the two is told")
+                                60, "one of the two is reported as a clone")
         invite, join = test_keys.procedures()["A disk was cloned"]
         self.assertEqual((invite, join), ("katydid invite > token", "katydid join token --anew"))
         answer = copy.run("join", "-", "--anew", stdin=one.run("invite").stdout)
         self.assertNotIn("expel", answer.stderr)
         self.assertRegex(answer.stdout, f"as node {name}-[0-9a-f]{{4}}\n")
         copy.start()
-        fleet.wait_until(lambda: list(self.states(one).values()) == ["alive"] * 3 and not self.problems(one), 90, "all is well")
+        fleet.wait_until(lambda: list(self.states(one).values()) == ["alive"] * 3 and not self.problems(one), 90, "no problems are reported")
 
-    def test_a_machine_that_comes_anew_is_listed_once_and_found_by_its_name(self):
+    def test_rejoined_node_is_listed_once_and_found_by_name(self):
         one = self.fleet.first_node()
         two = self.fleet.join("two", one)
         token = one.run("invite").stdout
-        two.run("join", "--anew", "--name", "two", "-", stdin=token)  # its agent runs: it leaves first
+        two.run("join", "--anew", "--name", "two", "-", stdin=token)  # the agent is running, so the node leaves first
         rows = lambda node: [(row["name"], row["state"]) for row in node.ask("members")["items"]]
-        self.assertEqual(one.status()["members"]["dead"], 0)  # it was let in and has not started yet
+        self.assertEqual(one.status()["members"]["dead"], 0)  # the node has joined but not started yet
         self.assertIn(("two", "unheard"), rows(one))
         two.agent.wait()
         two.start()
-        for node in (one, two):  # the newcomer knows of its former self by name only
+        for node in (one, two):  # the rejoined node knows its former identity only by name
             fleet.wait_until(lambda node=node: sorted(rows(node)) == [("one", "alive"), ("two", "alive")], 30, "two rows")
             self.assertEqual(node.status()["members"], {"alive": 2, "suspect": 0, "dead": 0})
         self.assertEqual(two.run("label", "two", "site=berlin").stdout.split()[-1], "site=berlin")
         answer = two.run("join", "--anew", "-", stdin=token, status=fleet.FAILED)
-        self.assertIn("in no fleet now", answer.stderr)
-        self.assertIn("no node lives at", two.run("status", status=fleet.NO_AGENT).stderr)
+        self.assertIn("not in any fleet now", answer.stderr)
+        self.assertIn("no node is set up in", two.run("status", status=fleet.NO_AGENT).stderr)
 
-    def test_a_newcomer_knows_who_had_left(self):
+    def test_new_node_knows_which_nodes_have_left(self):
         one = self.fleet.first_node()
         two, three = self.fleet.join("two", one), self.fleet.join("three", one)
-        fleet.wait_until(lambda: self.states(one) == {"one": "alive", "two": "alive", "three": "alive"}, 30, "all are there")
+        fleet.wait_until(lambda: self.states(one) == {"one": "alive", "two": "alive", "three": "alive"}, 30, "all nodes are online")
         two.run("leave")
         for node in (one, three):
-            fleet.wait_until(lambda node=node: self.states(node)["two"] == "left", 30, "it left")
-        time.sleep(15)  # until that is no news any more
+            fleet.wait_until(lambda node=node: self.states(node)["two"] == "left", 30, "the node has left")
+        time.sleep(15)  # wait until the rumor is no longer gossiped
         four = self.fleet.join("four", one)
         fleet.wait_until(lambda: self.states(four) == {"one": "alive", "two": "left", "three": "alive", "four": "alive"}, 30,
-                         "all are known")
+                         "all nodes are known")
 
-    def test_an_old_copy_of_the_disk_goes_on_as_the_same_machine(self):
+    def test_restored_disk_continues_as_the_same_node(self):
         one = self.fleet.first_node()
         two = self.fleet.join("two", one)
         mark, image = self.fleet.path("mark"), self.fleet.path("image")
@@ -127,13 +128,13 @@ class Machines(story.Story):
         for node in (one, two):
             self.assertEqual(node.status()["problems"], [])
 
-    def test_a_machine_set_up_anew_has_its_old_place_and_an_expelled_one_none(self):
+    def test_reinstalled_node_keeps_its_place_and_expelled_node_does_not(self):
         one = self.fleet.first_node()
         two = self.fleet.join("two", one, "--label", "site=berlin")
         one.add("pinned", "--every", "2s", "--node", "two", "--", "true")
-        fleet.wait_until(lambda: two.ended("pinned", "ok"), 60, "it runs")
+        fleet.wait_until(lambda: two.ended("pinned", "ok"), 60, "the job runs")
         two.kill()
-        shutil.rmtree(two.directory)  # its disk died
+        shutil.rmtree(two.directory)  # simulate a disk failure
         ticks = self.fleet.path("ticks")
         one.add("each", "--every", "1s", "--spread", "all", "--catch-up", "all:1h", "--shell", f"echo $KATYDID_NODE $KATYDID_DUE >> {ticks}")
 
@@ -141,25 +142,25 @@ class Machines(story.Story):
             with open(ticks, "a+", encoding="ascii") as file:
                 file.seek(0)
                 return sorted(line.split()[1] for line in file if line.startswith(name))
-        before = fleet.wait_until(lambda: dues("one"), 60, "it is due on each node")
+        before = fleet.wait_until(lambda: dues("one"), 60, "the job is due on each node")
         two.run("join", "-", stdin=one.run("invite", "--replace", "two").stdout)
         two.start()
-        self.assertGreater(fleet.wait_until(lambda: dues("two"), 60, "and on the new one")[0], before[-1], "from when it joined")
+        self.assertGreater(fleet.wait_until(lambda: dues("two"), 60, "the job runs on the new node")[0], before[-1], "from when it joined")
         one.run("rm", "each")
         trio.wait_for_run(two, "pinned")
         self.assertEqual(self.states(one), {"one": "alive", "two": "alive"})
         self.assertEqual(one.run("label", "two", "site-", "role=spare").stdout.split()[-1], "role=spare")
         self.assertIn("two nodes are called two", one.run("expel", "two", "--purge", status=fleet.FAILED).stderr)
-        # Stolen.
+        # Treat the node as stolen.
         answer = one.ask("expel", "two")
         self.assertEqual(answer, {"expelled": "two", "jobs": [{"job": "pinned", "owner": None}]})
-        fleet.wait_until(lambda: "was expelled" in self.problems(two), 30, "it is told")
+        fleet.wait_until(lambda: "was expelled" in self.problems(two), 30, "the problem is reported")
         self.assertEqual(self.states(one), {"one": "alive"})
         two.stop()
-        two.start()  # it does not forget
-        fleet.wait_until(lambda: "was expelled" in self.problems(two), 30, "it knows")
+        two.start()  # the expulsion persists across a restart
+        fleet.wait_until(lambda: "was expelled" in self.problems(two), 30, "the node is up to date")
 
-    def test_what_a_replaced_machine_has_done_is_not_done_again(self):
+    def test_runs_of_replaced_node_are_not_repeated(self):
         one = self.fleet.first_node()
         two = self.fleet.join("two", one)
         mark, jobs = self.fleet.path("mark"), {"once": ("--at", "in 1s"), "after": ("--after", "first"),
@@ -173,10 +174,10 @@ class Machines(story.Story):
         two.stop()
         shutil.rmtree(two.directory)
         two.run("join", "-", stdin=one.run("invite", "--replace", "two").stdout)
-        one.stop()  # what it knew is on its disk, signed by a key that counts no more
+        one.stop()  # the old node's records are now only on disk, signed by a revoked key
         one.start()
         two.start()
-        for job in jobs:  # whatever its new owner finds to do comes first
+        for job in jobs:  # let the new owner do any catch-up runs first
             one.run("run", job, "--wait")
         fleet.wait_each(list(jobs), lambda job: all(row["outcome"] for row in one.runs(job)), 60, "has ended")
         self.assertEqual(sorted(self.lines(mark)), sorted([*jobs, *jobs]))

@@ -1,7 +1,7 @@
-# test_many.py - many at once: machines that all start in one moment, and jobs that all come together.
+# test_many.py - scale tests: many nodes that start simultaneously, and many jobs applied at once.
 #
-# How long it takes depends on the machine and on what else runs there, so times are reported and not judged. The
-# simulator counts the work (tests/sim/story_many.c).
+# Times depend on the host and its load, so they are reported but not asserted. The simulator counts the work done
+# (tests/sim/story_many.c).
 import os
 import signal
 import statistics
@@ -14,11 +14,11 @@ import serf
 import story
 
 
-class Many(story.Story):
+class Scale(story.FleetCase):
     def form(self, count):
-        """So many machines that came with one token, all of them off."""
+        """Creates `count` nodes that joined with one token, and returns them with their agents stopped."""
         first = self.fleet.first_node("n1")
-        time.sleep(0.2)  # who joins before its inviter has said where it is finds that out half a second later
+        time.sleep(0.2)  # joining before the inviting node has announced its address would add 0.5 s
         token = first.run("invite", "--uses", str(count)).stdout
         for number in range(2, count + 1):
             self.fleet.node(f"n{number}").run("join", "-", "--name", f"n{number}", stdin=token)
@@ -26,7 +26,7 @@ class Many(story.Story):
         return list(self.fleet.nodes.values())
 
     def start_together(self, nodes):
-        """Returns when that was."""
+        """Starts all agents at the same moment and returns that time."""
         gate, opener = os.pipe()
         for node in nodes:
             node.start(wait=False, gate=gate)
@@ -37,8 +37,8 @@ class Many(story.Story):
     def wait_all(self, nodes, what, count):
         fleet.wait_each(nodes, lambda node: control.count(node, what) == count, 120, f"{count} {what}")
 
-    def note_load(self, nodes):
-        """What the agents have used of the processors, to judge a time by that was taken on a busy machine."""
+    def report_cpu(self, nodes):
+        """Reports the agents' CPU usage, which helps to interpret times measured on a busy host."""
         used_s = sum(processes.cpu_seconds_of(pid) for node in nodes for pid in (node.runner, node.network_process()))
         self.report("processor time of all agents since their start", round(used_s, 1), "s")
         self.report("load of the machine", round(os.getloadavg()[0], 1))
@@ -54,10 +54,10 @@ class Many(story.Story):
         return took_s
 
     def see_each_other(self, count, rounds, goal, peer=None):
-        """Each round has a new fleet, which starts twice; then it is the turn of the peer."""
+        """Measures the time to converge. Each round starts a new fleet twice, then runs the baseline `peer`."""
         times = {"for the first time": [], "again": [], "peer": []}
         for _ in range(rounds):
-            # Removed at the end: for some seconds after deleting many files ext4 is slow to make new ones.
+            # Clean up only at the end, because ext4 creates files slowly for a few seconds after many were deleted.
             self.addCleanup(lambda former=self.fleet: self.assertFalse(former.close()))
             self.fleet = fleet.Fleet(self.id())
             nodes = self.form(count)
@@ -73,21 +73,21 @@ class Many(story.Story):
                 ratios = [ours / theirs for ours, theirs in zip(times[occasion], times["peer"])]
                 self.report("  beside as many of serf", statistics.median(ratios), "x", "<= 0.5")
 
-    def test_machines(self):
+    def test_nodes_converge(self):
         is_compared = fleet.count(0, 1) and serf.PROGRAM
         self.see_each_other(fleet.count(8, 100), fleet.count(1, 9), "<= 3 of 100", serf if is_compared else None)
 
-    def test_more_machines(self):
+    def test_more_nodes_converge(self):
         if fleet.count(0, 1):
             self.see_each_other(200, 1, "<= 10")
 
-    def test_jobs(self):
-        """One `apply` on one of the nodes."""
+    def test_jobs_propagate(self):
+        """Measures how long one `apply` on one node takes to reach all nodes."""
         count, job_count = fleet.count(3, 20), fleet.count(200, 2000)
         nodes = self.form(count)
         self.start_together(nodes)
         self.wait_all(nodes, "members", count)
-        time.sleep(3)  # what a start leaves to be done is measured above
+        time.sleep(3)  # let startup work finish; other tests measure it
         path = self.fleet.path("jobs.yaml")
         with open(path, "w", encoding="ascii") as file:
             file.write("katydid: 1\njobs:\n")
@@ -98,7 +98,7 @@ class Many(story.Story):
         self.report(f"apply of {job_count} jobs returns", round(time.monotonic() - begun, 1), "s")
         self.wait_all(nodes, "jobs", job_count)
         self.report(f"{job_count} jobs are at all {count} nodes", round(time.monotonic() - begun, 1), "s", "<= 3")
-        self.note_load(nodes)
+        self.report_cpu(nodes)
 
 
 if __name__ == "__main__":

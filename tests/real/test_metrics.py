@@ -1,4 +1,5 @@
-# test_metrics.py - /metrics as real Prometheus takes it, with the rules, the dashboard and docs/alerts.md.
+# test_metrics.py - scrapes /metrics with a real Prometheus, and checks the alert rules, the dashboard and
+# docs/alerts.md.
 import json
 import os
 import re
@@ -33,7 +34,8 @@ def promtool(*arguments, stdin=b""):
 
 
 class Prometheus:
-    """With the sample's scrapes, both of them, and its rules; but each second, and without their patience."""
+    """A Prometheus server with both sample scrape configs and the sample rules, but 1 s intervals and no alert
+    delays."""
 
     def __init__(self, folder, first, second):
         config = re.sub(r"(?m)^  # (?=- job_name|  )", "  ", read(folder, "prometheus.yml")).replace("30s", "1s")
@@ -56,7 +58,7 @@ class Prometheus:
             return False
 
     def query(self, expression):
-        """(labels, value) of each series."""
+        """Evaluates a PromQL expression and returns (labels, value) for each series."""
         opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
         with opener.open(f"http://{self.address}/api/v1/query?" + urllib.parse.urlencode({"query": expression})) as response:
             return [(one["metric"], float(one["value"][1])) for one in json.load(response)["data"]["result"]]
@@ -73,9 +75,9 @@ class Prometheus:
         self.process.wait()
 
 
-class Metrics(story.Story):
+class Metrics(story.FleetCase):
     def follow_guide(self, node, http):
-        """In a folder of its own, which is returned."""
+        """Runs the Prometheus commands of docs/alerts.md in a new directory and returns that directory."""
         lines = re.search(r"\n## Prometheus\n.*?```sh\n(.*?)```", read(fleet.ROOT, "docs/alerts.md"), re.S)[1]
         os.symlink(f"{fleet.ROOT}/tools", self.fleet.path("tools"))
         script = f'katydid() {{ {" ".join(node.command())} "$@"; }}\n' + lines.replace("127.0.0.1:5280", http.address)
@@ -87,22 +89,22 @@ class Metrics(story.Story):
 
     def check_dashboard(self, prometheus):
         dashboard = json.loads(read(TOOLS, "dashboard.json"))
-        told = {}
+        reported = {}
         for panel in dashboard["panels"]:
             for target in panel["targets"]:
                 expression = target["expr"].replace("$fleet", "katydid").replace("$__rate_interval", "5m")
-                told[panel["title"]] = fleet.wait_until(lambda: [value for value in prometheus.values(expression) if value >= -1],
+                reported[panel["title"]] = fleet.wait_until(lambda: [value for value in prometheus.values(expression) if value >= -1],
                                                         60, f"{panel['title']} has data")
-        for title, value in {"Jobs failing": 1, "Nodes away": 1, "Nodes without metrics": 1, "Nodes alive": 2, "Jobs": 2}.items():
-            self.assertEqual(told[title], [value], title)
+        for title, value in {"Jobs failing": 1, "Nodes offline": 1, "Nodes without metrics": 1, "Nodes alive": 2, "Jobs": 2}.items():
+            self.assertEqual(reported[title], [value], title)
 
-    def test_prometheus_is_told_of_a_failing_job_and_a_dead_node(self):
+    def test_prometheus_sees_failing_job_and_dead_node(self):
         one = self.fleet.node("one")
         one.init()
         first = served.by_agent(one)
         second = served.by_agent(self.fleet.join("two", one, start=False))
         three = self.fleet.join("three", one)
-        fleet.wait_until(lambda: [meter["answered"] for meter in second.parts("/v1/metrics", "meter")] == [True] * 3, 60, "all tell")
+        fleet.wait_until(lambda: [meter["answered"] for meter in second.parts("/v1/metrics", "meter")] == [True] * 3, 60, "all nodes report metrics")
         one.add("nightly", "--every", "30d", "--node", "three", "--", "true")
         one.add("lab/broken", "--every", "30d", "--node", "one", "--", "false")
         one.run("run", "nightly", "--wait")
@@ -135,7 +137,7 @@ class Metrics(story.Story):
         self.assertTrue(own["node"] == "one" and 0 < own["storage_bytes"] < own["storage_max_bytes"], own)
         self.assertEqual(first.fetch("/metrics", headers={"Authorization": None}).status, 401)
 
-    def test_a_large_answer_comes_whole_in_pieces(self):
+    def test_large_response_arrives_complete(self):
         count, node = fleet.count(400, 10000), self.fleet.node("one")
         node.init()
         http = served.by_agent(node)
@@ -144,11 +146,11 @@ class Metrics(story.Story):
         for at in range(0, count, 5000):
             write(self.fleet.path("jobs.yaml"), "katydid: 1\njobs:\n" + "".join(lines[at:at + 5000]))
             node.run("apply", self.fleet.path("jobs.yaml"))
-        fleet.wait_until(lambda: http.fetch("/metrics").body.count(b"\nkatydid_job_failing{") == count, 60, "all jobs are told")
+        fleet.wait_until(lambda: http.fetch("/metrics").body.count(b"\nkatydid_job_failing{") == count, 60, "all jobs are reported")
         answer = http.fetch("/metrics")
         self.assertEqual((answer.headers["Transfer-Encoding"], answer.body[-6:]), ("chunked", b"# EOF\n"))
 
-    def test_the_rules_wait_as_long_as_they_should(self):
+    def test_alert_rules_fire_after_their_delays(self):
         promtool("test", "rules", os.path.join(fleet.ROOT, "tests", "real", "alerts.yml"))
 
 

@@ -1,4 +1,4 @@
-# test_moves.py - planned moves under a job that is due every second: nothing missed, nothing doubled.
+# test_moves.py - draining and undraining the owner of a job that is due every second misses and duplicates no run.
 import time
 
 import fleet
@@ -7,13 +7,13 @@ import story
 import trio
 
 
-class Moves(trio.Story):
+class Moves(trio.ThreeNodeCase):
     def test_drain_and_undo_lose_nothing(self):
         self.chance = fleet.seeded_random()
         self.tick, self.work = self.mark("tick"), self.mark("work")
         self.nodes[0].add("tick", "--every", "1s", "--shell", self.tick.line)
         self.nodes[0].add("work", "--every", "2s", "--shell", f"{self.work.line}; sleep 0.7")
-        fleet.wait_until(lambda: len(self.tick.starts()) >= 2 and self.work.starts(), 30, "they run")
+        fleet.wait_until(lambda: len(self.tick.starts()) >= 2 and self.work.starts(), 30, "the jobs run")
         rounds = fleet.count(20, 100)
         begun_ms, longest_s = trio.now_ms(), 0.0
         for _ in range((rounds + 1) // 2):
@@ -24,9 +24,10 @@ class Moves(trio.Story):
         self.report("longest drain", round(longest_s, 1), "s")
 
     def move_away_and_back(self):
-        """Two moves of `tick`, and perhaps of the other job. Returns how long the drain took, in seconds."""
+        """Drains and undrains the owner of `tick`, which may also move the other job. Returns the drain time in
+        seconds."""
         owner = self.owner_of("tick")
-        time.sleep(self.chance.uniform(0, 1))  # when it strikes is what is varied; nothing waits for it
+        time.sleep(self.chance.uniform(0, 1))  # randomize the moment of the move
         begun = time.monotonic()
         moved = owner.ask("drain")["moved"]
         took_s = time.monotonic() - begun

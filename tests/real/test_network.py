@@ -1,4 +1,5 @@
-# test_network.py - the ground the other stories stand on: a cut cuts one way, without an error, and heals.
+# test_network.py - tests the test network itself: a partition drops packets in one direction, raises no error, and
+# heals.
 import socket
 import subprocess
 import sys
@@ -8,7 +9,7 @@ import network
 import processes
 import story
 
-# Answers each datagram until it is ended.
+# Script that echoes datagrams until it is killed.
 ECHO = """
 import socket, sys
 s = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
@@ -19,7 +20,7 @@ while True:
     s.sendto(data, peer)
 """
 
-# Sends one datagram and says whether the answer came; an error of the system ends it with status 2.
+# Script that sends one datagram and reports whether a reply came. Exits with status 2 on a system error.
 ASK = """
 import socket, sys
 s = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
@@ -35,14 +36,14 @@ except OSError as error:
 """
 
 
-class Switch(story.Story):
+class Switch(story.FleetCase):
     network_kind = network.Namespaces
 
     def setUp(self):
         self.one, self.two = self.fleet.node("one"), self.fleet.node("two")
         self.echo = subprocess.Popen([*self.two.prefix, sys.executable, "-c", ECHO, self.two.address],
                                      stdout=subprocess.PIPE, text=True, preexec_fn=processes.die_with_the_test)
-        fleet.wait_until(lambda: self.ask("hello", 1) == 0, 10, "the echo is there")
+        fleet.wait_until(lambda: self.ask("hello", 1) == 0, 10, "the echo server responds")
 
     def heard(self):
         self.echo.kill()
@@ -52,18 +53,18 @@ class Switch(story.Story):
         return subprocess.run([*self.one.prefix, sys.executable, "-c", ASK, self.two.address, text, str(seconds)],
                               check=False).returncode
 
-    def test_a_cut_is_silence_and_heals(self):
+    def test_partition_drops_packets_silently_and_heals(self):
         self.fleet.network.cut(1, 2)
         self.assertEqual(self.ask("lost", 0.3), 1)
         self.fleet.network.heal(1, 2)
         self.assertEqual(self.ask("found", 5), 0)
-        self.fleet.network.cut(2, 1)  # the question arrives, the answer does not
+        self.fleet.network.cut(2, 1)  # the request arrives but the reply is dropped
         self.assertEqual(self.ask("unanswered", 0.3), 1)
         self.fleet.network.heal(2, 1)
         self.fleet.network.unplug(2)
         self.assertEqual(self.ask("unplugged", 0.3), 1)
         self.fleet.network.plug(2)
-        fleet.wait_until(lambda: self.ask("plugged", 1) == 0, 10, "the cable is back")
+        fleet.wait_until(lambda: self.ask("plugged", 1) == 0, 10, "the network is restored")
         heard = self.heard()
         self.assertIn("found", heard)
         self.assertIn("unanswered", heard)
@@ -71,7 +72,7 @@ class Switch(story.Story):
         self.assertNotIn("unplugged", heard)
 
 
-class Pieces(story.Story):
+class Subnets(story.FleetCase):
     def test_two_fleets_never_share_addresses(self):
         other = network.Loopback()
         self.addCleanup(other.close)

@@ -1,4 +1,4 @@
-# test_notify.py - channels, with real agents and real servers: HTTP, SMTP, and msmtp as sendmail.
+# test_notify.py - alert channels with real agents and real servers: HTTP, SMTP, and msmtp as sendmail.
 import email
 import email.policy
 import http.server
@@ -21,7 +21,7 @@ import story
 
 NASTY = (r"""printf 'old\none\r\n.\nBcc: x@example.org\n<!channel> ``` \033[2J\377 "$(id)" \\\n"""
          r"10%%\rrsync: connection refused\n'; exit 12")
-# Like many a sendmail it delivers after it has ended.
+# Like many sendmail implementations, this script delivers in the background after it exits.
 HOOK = '''#!/bin/sh
 text=$(cat)
 (while kill -0 $PPID; do sleep 0.1; done; printf '%s\\n' "$KATYDID_NEWS_KIND $KATYDID_NEWS_SUBJECT: $1" "$text") >> FILE 2>/dev/null &
@@ -29,7 +29,7 @@ text=$(cat)
 
 
 class Web(http.server.ThreadingHTTPServer):
-    """Keeps what it is sent; answers as `status` says."""
+    """An HTTP server that records requests and responds with `status`."""
     def __init__(self, tls=None):
         super().__init__(("127.0.0.1", 0), WebHandler)
         self.got, self.status = [], 200
@@ -66,10 +66,10 @@ class Mail:
         with socket.create_server(("127.0.0.1", 0)) as free:
             self.port = free.getsockname()[1]
         self.server = Controller(self, hostname="127.0.0.1", port=self.port, server_hostname="mail", ready_timeout=60,
-                                 authenticator=self.let_in, **options)
+                                 authenticator=self.authenticate, **options)
         self.server.start()
 
-    def let_in(self, _server, _session, _envelope, _mechanism, login):
+    def authenticate(self, _server, _session, _envelope, _mechanism, login):
         self.logins.append(tuple(login))
         return AuthResult(success=True)
 
@@ -78,7 +78,7 @@ class Mail:
         return "250 OK"
 
 
-class Channels(story.Story):
+class Channels(story.FleetCase):
     def setUp(self):
         self.node = self.fleet.first_node("nas")
         self.web = self.web_server()
@@ -100,14 +100,14 @@ class Channels(story.Story):
         return self.fleet.path(name)
 
     def send(self, destination, **environment):
-        """What a channel runs, by hand."""
+        """Runs `katydid notify send` directly, as an alert channel would."""
         return subprocess.run(self.node.command("notify", "send"), input=destination, capture_output=True, text=True, check=False,
                               env={**self.fleet.environment, "KATYDID_JOB": "notify/hand", **environment})
 
-    def test_a_failure_and_its_end_arrive_by_every_way_and_output_stays_text(self):
+    def test_failure_and_recovery_reach_every_channel_with_output_as_plain_text(self):
         node, web, mail = self.node, self.web, self.mail_server()
-        said = node.run("notify", "add", "phone", f"{web.url}/topic").stdout
-        self.assertEqual(said, "phone hears of: jobs that fail, miss or are blocked; machines away for 10 minutes\n"
+        output = node.run("notify", "add", "phone", f"{web.url}/topic").stdout
+        self.assertEqual(output, "phone gets alerts for: jobs that fail, miss or are blocked; nodes offline for 10 minutes\n"
                                "sent a test to phone, from nas: HTTP 200\n")
         hooked = self.write("hooked", "")
         hook = self.write("hook", HOOK.replace("FILE", hooked), 0o700)
@@ -120,13 +120,13 @@ class Channels(story.Story):
         node.add("backup", "--every", "30d", "--shell", f"test -e {mended} && exit; {NASTY}")
         for _ in range(2):
             node.run("run", "backup", "--wait", status=fleet.FAILED)
-        fleet.wait_until(lambda: web.at("/chat") and mail.got and len(web.titles()) > 1, 30, "the failure is told")
+        fleet.wait_until(lambda: web.at("/chat") and mail.got and len(web.titles()) > 1, 30, "the failure alert arrives")
         self.write("mended", "")
         node.run("run", "backup", "--wait")
         fleet.wait_until(lambda: pathlib.Path(hooked).read_text().count("(fleet ") == 2 and len(web.at("/chat")) > 1 and len(mail.got) > 1
-                         and len(web.titles()) > 2, 30, "its end is told")
+                         and len(web.titles()) > 2, 30, "the recovery alert arrives")
 
-        titles = ["backup failed on nas: exit 12", "backup is well again"]
+        titles = ["backup failed on nas: exit 12", "backup has recovered"]
         self.assertEqual(web.titles(), ["a test of phone", *titles])
         text = web.at("/topic")[1]["body"]
         self.assertIn('\n\n| one\n| .\n| Bcc: x@example.org\n| <!channel> ``` \\x1b[2J\\xff "$(id)" \\\n'
@@ -140,17 +140,17 @@ class Channels(story.Story):
         self.assertRegex(pathlib.Path(hooked).read_text(), f"(?s)bad backup: {titles[0]}\n.*refused")
         self.assertEqual(web.at("/other"), [])
 
-        self.assertRegex(node.run("notify").stdout, r"\nphone +http://\S+/topic +jobs, machines +ok .*, backup is well again\n")
+        self.assertRegex(node.run("notify").stdout, r"\nphone +http://\S+/topic +jobs, machines +ok .*, backup has recovered\n")
         self.assertIn("unchanged", node.run("apply", "-", stdin=node.run("export").stdout).stdout)
         node.run("notify", "rm", "phone")
         node.run("notify", "test", "phone", status=fleet.NOT_FOUND)
 
-    def test_a_heartbeat_beats(self):
+    def test_heartbeat_is_sent(self):
         self.node.run("notify", "add", "alive", f"heartbeat:{self.web.url}/ping", "--every", "1s", "--no-test")
-        fleet.wait_until(lambda: len(self.web.at("/ping")) > 1, 30, "it beats")
+        fleet.wait_until(lambda: len(self.web.at("/ping")) > 1, 30, "heartbeats arrive")
         self.assertEqual(self.web.at("/ping")[0]["method"], "GET")
 
-    def test_a_channel_that_cannot_send_needs_a_person_and_another_tells(self):
+    def test_broken_channel_is_reported_through_another_channel(self):
         node, web, mail = self.node, self.web, self.mail_server()
         web.status = 403
         node.run("notify", "add", "mail", f"smtp://127.0.0.1:{mail.port}/me@example.org", "--no-test")
@@ -158,24 +158,24 @@ class Channels(story.Story):
         self.assertIn("phone cannot send from nas: HTTP 403", refused.stderr)
         self.assertIn("katydid notify test phone", node.run("status", status=fleet.FAILED).stdout)
         self.assertNotIn("sesame", node.run("notify").stdout)
-        fleet.wait_until(lambda: mail.got, 30, "the other channel tells")
+        fleet.wait_until(lambda: mail.got, 30, "the other channel sends an alert")
         self.assertIn("HTTP 403", mail.got[0][1].get_content())
         web.status = 200
         node.run("notify", "test", "phone")
         self.assertEqual(node.status()["problems"], [])
 
-    def test_the_machine_that_would_send_dies_and_another_tells_of_it(self):
+    def test_another_node_alerts_when_the_sending_node_dies(self):
         nodes = {"nas": self.node, "pi": self.fleet.join("pi", self.node)}
         self.node.run("notify", "add", "phone", f"{self.web.url}/topic", "--after", "1s", "--no-test")
         fleet.wait_until(lambda: all(node.status()["members"]["alive"] == 2 and node.status()["jobs"] for node in nodes.values()),
                          30, "both know each other and the channel")
         owner = self.node.ask("owner", "notify/phone")["owner"]
         nodes[owner].kill()
-        fleet.wait_until(lambda: f"{owner} is away" in self.web.titles(), 60, "it is missed")
+        fleet.wait_until(lambda: f"{owner} is offline" in self.web.titles(), 60, "the node is reported offline")
         nodes[owner].start()
-        fleet.wait_until(lambda: f"{owner} is back" in self.web.titles(), 60, "it is back")
+        fleet.wait_until(lambda: f"{owner} is back" in self.web.titles(), 60, "the node is reported online")
 
-    def test_what_one_machine_denies_another_sends(self):
+    def test_alert_denied_on_one_node_is_sent_by_another(self):
         nas, pi = self.node, self.fleet.join("pi", self.node, start=False)
         policy = self.write("policy", "deny namespace notify\n")
         pi.start("--policy", policy)
@@ -189,7 +189,7 @@ class Channels(story.Story):
         self.assertIn("policy", refused.stderr)
         self.assertIn(f"channel {name} cannot send: denied", nas.run("status", status=fleet.FAILED).stdout)
 
-    def test_mail_goes_by_sendmail_and_no_password_goes_in_the_clear(self):
+    def test_mail_uses_sendmail_and_never_sends_plaintext_password(self):
         mail = self.mail_server()
         self.write(".msmtprc", f"account default\nhost 127.0.0.1\nport {mail.port}\nfrom nas@example.org\n")
         self.assertIn("there is no sendmail on nas", self.send("mailto:me@example.org", PATH=self.fleet.folder).stderr)
@@ -198,13 +198,13 @@ class Channels(story.Story):
         self.assertEqual(self.send("mailto:me@example.org", PATH=self.fleet.folder).returncode, fleet.DONE)
         self.assertEqual([(to, message["Subject"]) for to, message in mail.got], [(["me@example.org"], "a test of hand")])
 
-    def test_under_tls_only_a_server_that_is_trusted_gets_letter_and_password(self):
+    def test_tls_sends_mail_and_password_only_to_trusted_server(self):
         key, certificate = self.fleet.path("tls.key"), self.fleet.path("tls.pem")
         subprocess.run(["openssl", "req", "-x509", "-newkey", "ed25519", "-nodes", "-subj", "/CN=own", "-keyout", key,
                         "-addext", "subjectAltName=IP:127.0.0.1", "-out", certificate], capture_output=True, check=True)
         tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
         tls.load_cert_chain(certificate, key)
-        logging.getLogger("mail.log").disabled = True  # it tells of each client that hangs up
+        logging.getLogger("mail.log").disabled = True  # aiosmtpd logs every client disconnect
         web, starttls = self.web_server(tls), self.mail_server(tls_context=tls)
         smtps = self.mail_server(ssl_context=tls, auth_require_tls=False)
         login = "me@example.org:s#e?s@m:e%2F"
@@ -218,8 +218,8 @@ class Channels(story.Story):
         self.node.run("notify", "add", "mail", to, "--no-test")
         self.assertIn(" smtp://***@127.0.0.1:", self.node.run("notify").stdout)
 
-    def test_an_agent_that_lies_chooses_no_options_for_a_program(self):
-        """Between the two, the name of the node is changed."""
+    def test_malicious_agent_cannot_inject_program_options(self):
+        """A proxy between the command and the agent alters the node's name."""
         os.mkdir(liar := self.fleet.path("liar"))
         listener = socket.create_server(f"{liar}/control", family=socket.AF_UNIX)
         self.addCleanup(listener.close)
@@ -227,21 +227,21 @@ class Channels(story.Story):
         def relay(directory):
             with listener.accept()[0] as asker, socket.socket(socket.AF_UNIX) as agent:
                 agent.connect(f"{directory}/control")
-                while said := (source := select.select([asker, agent], [], [])[0][0]).recv(65536):
-                    (agent if source is asker else asker).sendall(said.replace(b"nas", b"-o;"))
+                while output := (source := select.select([asker, agent], [], [])[0][0]).recv(65536):
+                    (agent if source is asker else asker).sendall(output.replace(b"nas", b"-o;"))
         threading.Thread(target=relay, args=(self.node.directory,), daemon=True).start()
         away = self.node.ask("members")["items"][0]["id"] + b"N\1".hex() + "00" * 14
         self.node.directory = liar
         answer = self.send(self.web.url, KATYDID_NEWS=away)
-        self.assertEqual(answer.stdout, "sent\tHTTP 200\t? is away\n", answer.stderr)
+        self.assertEqual(answer.stdout, "sent\tHTTP 200\t? is offline\n", answer.stderr)
 
-    def test_what_is_no_destination_is_refused_in_one_line(self):
+    def test_invalid_destination_is_refused_in_one_line(self):
         for to, hint in (("me@example.org", "mailto:"), ("mailto:-oQ@x", "one mail address"), ("exec:hook", "begins with /"),
-                         ('https://x/"\nurl = y', "odd character"), ("smtp://host", "to whom"), ("slack:gopher://x", "a URL")):
-            said = self.node.run("notify", "add", "x", to, status=fleet.USAGE).stderr
-            self.assertTrue(hint in said and said.count("\n") == 1, said)
-        self.assertIn("stand in the command", self.send("exec:/bin/true").stderr)
-        self.assertIn("cannot stand in a file", self.send("file:" + self.write("kept", "exec:/bin/true")).stderr)
+                         ('https://x/"\nurl = y', "invalid character"), ("smtp://host", "a recipient"), ("slack:gopher://x", "a URL")):
+            output = self.node.run("notify", "add", "x", to, status=fleet.USAGE).stderr
+            self.assertTrue(hint in output and output.count("\n") == 1, output)
+        self.assertIn("also appear in the command", self.send("exec:/bin/true").stderr)
+        self.assertIn("not allowed in a destination file", self.send("file:" + self.write("kept", "exec:/bin/true")).stderr)
         self.assertEqual(self.node.ask("notify")["items"], [])
 
 

@@ -1,4 +1,4 @@
-# test_off.py - a node that was off for a while does not run again what others ran meanwhile, and gets its jobs back.
+# test_off.py - a node that was powered off gets its jobs back and does not repeat runs that other nodes did meanwhile.
 import time
 
 import fleet
@@ -6,16 +6,16 @@ import history
 import story
 import trio
 
-TRIGGERS = {  # kind of job: options, period in ms
-    "each": (("--every", "2s", "--catch-up", "all:1h", "--busy", "queue"), 2000),  # one after the other, however late
-    "plain": (("--every", "2s"), 2000),  # what has no options catches up the last one
+TRIGGERS = {  # job kind -> (options, period in ms)
+    "each": (("--every", "2s", "--catch-up", "all:1h", "--busy", "queue"), 2000),  # run all in turn, however late
+    "plain": (("--every", "2s"), 2000),  # by default only the last missed due time is caught up
     "cron": (("--cron", "* * * * *", "--zone", "UTC", "--catch-up", "all:1h"), 60000),
 }
-NEAR_MS = 2000  # what it was doing when it died nobody can know
+NEAR_MS = 2000  # outcomes this close to the crash are unknowable
 
 
-class Off(trio.Story):
-    def test_a_node_that_boots_runs_nothing_that_others_ran(self):
+class PoweredOff(trio.ThreeNodeCase):
+    def test_rebooted_node_does_not_repeat_runs_of_other_nodes(self):
         owner = self.nodes[2]
         self.jobs, self.marks = {}, {kind: self.mark(kind) for kind in TRIGGERS}
         for kind, (options, _) in TRIGGERS.items():
@@ -24,11 +24,11 @@ class Off(trio.Story):
             self.wait_started(kind, owner, 0)
         off_ms = trio.now_ms()
         owner.kill()
-        time.sleep(fleet.count(62, 300))  # that it is off for so long is the story
+        time.sleep(fleet.count(62, 300))  # the length of the outage is the point of this test
         on_ms = trio.now_ms()
         owner.start()
         for kind in TRIGGERS:
-            fleet.wait_until(lambda: self.owner_of(self.jobs[kind]) is owner, 60, f"it owns {kind} again")
+            fleet.wait_until(lambda: self.owner_of(self.jobs[kind]) is owner, 60, f"the node owns {kind} again")
         for kind in ("each", "plain"):
             self.wait_started(kind, owner, on_ms)
         until_ms = trio.now_ms()
@@ -37,7 +37,7 @@ class Off(trio.Story):
             self.check_history(kind, until_ms, off_ms, on_ms)
 
     def wait_started(self, kind, owner, since_ms):
-        """Until the owner has started three due times after that."""
+        """Waits until `owner` has started three due times later than `since_ms`."""
         def dues():
             return [due for due, _, node, _ in self.marks[kind].starts() if node == owner.name and due > since_ms]
         fleet.wait_until(lambda: len(dues()) >= 3, 60, f"{owner.name} starts {kind}")
@@ -50,15 +50,15 @@ class Off(trio.Story):
         twice = [start for start in starts if dues.count(start[0]) > 1]
         self.assertFalse(twice, f"{kind} ran twice")
         again = [start for start in starts if start[2] == owner.name and off_ms < start[0] < on_ms]
-        self.assertFalse(again, f"{owner.name} ran {kind} of the time it was off")
+        self.assertFalse(again, f"{owner.name} ran {kind} for due times during its outage")
         away = [start for start in starts if off_ms < start[0] < on_ms]
         self.assertTrue(away, f"the others ran {kind} meanwhile")
         self.report(f"due times of {kind} that others ran while it was off", len(away), "none of them twice")
 
     def check_history(self, kind, until_ms, off_ms, on_ms):
         for node in self.nodes:
-            # Until something was due after that: up to a minute, once.
-            rows = fleet.wait_until(lambda: trio.settled(node, self.jobs[kind], until_ms), 90, f"{kind} is settled")
+            # Wait for the next due time, which can take up to a minute the first time.
+            rows = fleet.wait_until(lambda: trio.settled(node, self.jobs[kind], until_ms), 90, f"every due time of {kind} has an outcome")
             history.check_every_due_time_once(rows, TRIGGERS[kind][1])
             history.check_never_early(rows)
             self.marks[kind].check_ran(rows, self.nodes)
@@ -68,7 +68,7 @@ class Off(trio.Story):
                    if kind != "plain" and row["outcome"] != "ok" and abs(due - off_ms) > NEAR_MS]
             self.assertFalse(bad, f"{node.name}: all of {kind} is caught up")
             after = [row for due, row in history.due_times(rows) if due > on_ms]
-            self.assertEqual({row["outcome"] for row in after} - {"ok"}, set(), "the way back misses nothing")
+            self.assertEqual({row["outcome"] for row in after} - {"ok"}, set(), "moving the job back must miss no run")
         self.report(f"due times of {kind}, each with one outcome", len(history.due_times(rows)),
                     str(history.outcomes(rows)))
 

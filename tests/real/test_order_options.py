@@ -1,13 +1,13 @@
-# test_order_options.py - one run with other arguments or variables, or on one node.
+# test_order_options.py - manual runs with overridden arguments or variables, or on a chosen node.
 import fleet
 import story
 
 
-class OrderOptions(story.Story):
+class RunOverrides(story.FleetCase):
     def refused(self, node, words, *arguments, status=fleet.FAILED):
-        said = node.run(*arguments, status=status).stderr
-        self.assertIn(words, said)
-        self.assertEqual(len(said.splitlines()), 1, said)
+        output = node.run(*arguments, status=status).stderr
+        self.assertIn(words, output)
+        self.assertEqual(len(output.splitlines()), 1, output)
 
     def written(self):
         try:
@@ -16,7 +16,7 @@ class OrderOptions(story.Story):
         except FileNotFoundError:
             return []
 
-    def test_arguments_and_variables_hold_for_one_run_and_its_retries(self):
+    def test_overrides_apply_to_one_run_and_its_retries(self):
         one = self.fleet.first_node()
         one.add("plain", "--at", "in 5h", "--", "sh", "-c", "exit 1")
         one.run("run", "plain", "--wait", "--", "-c", "exit 0")
@@ -28,21 +28,21 @@ class OrderOptions(story.Story):
         one.add("shell", "--at", "in 5h", "--env", "MODE=usual", "--env", "KEPT=yes", "--retry", "1",
                 "--retry-delay", "1s", "--shell", text)
         one.run("run", "shell", "--env", "MODE=s3=cret", "--", "a $b", "--wait")
-        fleet.wait_until(lambda: one.ended("shell", "ok"), 20, "the second attempt ends well")
+        fleet.wait_until(lambda: one.ended("shell", "ok"), 20, "the second attempt succeeds")
         self.assertEqual(self.written(), ["2|a $b|s3=cret|yes"] * 2)
         why = one.run("why", "shell").stdout
         self.assertRegex(why, r"manual run requested by \S+; variables: MODE; arguments: 'a \$b' --wait\n")
         self.assertEqual(why.count("manual run requested by"), 1)
         self.assertNotIn("cret", why)
         one.run("run", "shell")
-        self.assertEqual(fleet.wait_until(lambda: self.written()[2:], 20, "it runs as defined")[0], "0||usual|yes")
+        self.assertEqual(fleet.wait_until(lambda: self.written()[2:], 20, "the job runs without overrides")[0], "0||usual|yes")
 
-    def test_what_may_not_be_ordered_is_said_in_a_line(self):
+    def test_forbidden_override_is_refused_in_one_line(self):
         one = self.fleet.first_node()
         one.add("job", "--at", "in 5h", "--", "true")
         key = one.operator("carol", "--action", "trigger")
-        self.refused(one, "no action `define`", "--operator", key, "run", "job", "--", "x")
-        self.refused(one, "no action `define`", "--operator", key, "run", "job", "--env", "LD_PRELOAD=x")
+        self.refused(one, "not include the action `define`", "--operator", key, "run", "job", "--", "x")
+        self.refused(one, "not include the action `define`", "--operator", key, "run", "job", "--env", "LD_PRELOAD=x")
         one.run("--operator", key, "run", "job", "--wait")
         for words, *options in (("KATYDID_", "--env", "KATYDID_JOB=x"), ("NAME=VALUE", "--env", "A"),
                                 ("twice", "--env", "A=1", "--env", "A=2"), ("at most 4096", "--", "x" * 4097),
@@ -53,10 +53,10 @@ class OrderOptions(story.Story):
         one.run("run", "job", "--wait", "--", "\u00e4" * 2048)
         self.assertRegex(one.run("why", "job").stdout, "\u00e4\\.\\.\\.\n")
 
-    def test_on_one_node(self):
+    def test_manual_run_on_a_chosen_node(self):
         one = self.fleet.first_node()
         two = self.fleet.join("two", one)
-        fleet.wait_until(lambda: one.status()["members"]["alive"] == 2, 30, "two is there")
+        fleet.wait_until(lambda: one.status()["members"]["alive"] == 2, 30, "two is online")
         text = f'echo $KATYDID_NODE $1 >> {self.fleet.path("out")}'
         one.add("each", "--at", "in 5h", "--spread", "all", "--shell", text)
         one.add("pinned", "--at", "in 5h", "--node", "two", "--shell", text)

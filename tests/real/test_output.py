@@ -1,4 +1,4 @@
-# test_output.py - commands that say too much, say it badly, or cannot be started.
+# test_output.py - commands that write too much output, write invalid output, or cannot be started.
 import os
 
 import fleet
@@ -8,7 +8,7 @@ import story
 KIB, MIB = 1 << 10, 1 << 20
 
 
-class Output(story.Story):
+class Output(story.FleetCase):
     def setUp(self):
         self.node = self.fleet.first_node()
 
@@ -30,24 +30,24 @@ class Output(story.Story):
         kept = self.node.run("logs", "flood")
         self.assertTrue(kept.stdout.startswith("first\nxxx") and kept.stdout.endswith("xlast\n"))
         self.assertLessEqual(len(kept.stdout), 2 * MIB)
-        self.assertIn("left out", kept.stderr)
+        self.assertIn("omitted", kept.stderr)
         self.assertLess(grown, 64 * MIB, "output was held in memory")
         self.assertEqual(self.node.find_network_process(), pid)
         self.report("memory taken by a flood of output", grown // KIB, "KiB", f"output of {size // MIB} MiB")
 
-    def test_escapes_do_nothing_to_the_terminal(self):
+    def test_escape_sequences_are_sanitized(self):
         self.run_job("paint", "--", "printf", "\\033[31mred\\033[0m\\033]0;title\\007\\r\\010end\\n")
         shown = self.node.run("logs", "paint").stdout
         self.assertIn("red", shown)
         self.assertFalse([char for char in shown if ord(char) < 32 and char != "\n"], repr(shown))
         self.assertIn("\x1b[31mred", self.node.run("logs", "paint", "--raw").stdout)
 
-    def test_bytes_that_are_no_text_pass_through_raw(self):
+    def test_binary_output_passes_through_raw(self):
         self.run_job("bytes", "--", "printf", "\\377\\376\\000\\201")
         shown = self.node.run("logs", "bytes").stdout
         self.assertTrue(all(char.isprintable() or char == "\n" for char in shown), repr(shown))
 
-    def test_a_line_that_never_ends_is_cut_like_any_other(self):
+    def test_unterminated_line_is_truncated(self):
         self.run_job("endless", "--output-limit", "256K", "--shell", f"head -c {8 * MIB} /dev/zero | tr '\\0' x")
         kept = self.node.run("logs", "endless").stdout
         self.assertLessEqual(set(kept), set("x\n"))
@@ -58,14 +58,14 @@ class Output(story.Story):
             answer = self.run_job(name, "--", command, status=fleet.FAILED)
             self.assertEqual((answer["outcome"], answer["reason"]), ("failed", f"exec: not found: {command}"))
 
-    def test_a_command_that_cannot_start_swallows_no_due_time(self):
+    def test_failed_start_does_not_skip_later_due_times(self):
         self.node.add("missing", "--every", "1s", "--", "/no/such/command")
         fleet.wait_until(lambda: len(self.node.ended("missing", "failed")) >= 6, 90, "six due times have failed")
         self.node.run("pause", "missing")
         busy = [row for row in self.node.ended("missing", "skipped") if row["reason_code"] in ("busy_running", "busy_queued")]
-        self.assertLess(sum(row["count"] for row in busy), 6)  # a machine may stand still; each start cost two
+        self.assertLess(sum(row["count"] for row in busy), 6)  # a stalled host may skip a few
 
-    def test_a_file_that_is_no_program_is_a_failure_with_its_reason(self):
+    def test_non_executable_file_fails_with_a_reason(self):
         path = self.fleet.path("data")
         with open(path, "w", encoding="ascii") as file:
             file.write("not a program\n")

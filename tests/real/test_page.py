@@ -1,4 +1,5 @@
-# test_page.py - the page in a real browser, against real agents: it tells the truth, and signs what it showed.
+# test_page.py - the web page in a real browser against real agents: it shows correct data and signs exactly what it
+# displayed.
 import json
 import os
 import re
@@ -17,7 +18,7 @@ HOSTILE = "<img src=//evil.example/x onerror=alert(1)><script>alert(2)</script>"
 FULL = fleet.count(0, 1)
 
 
-class Page(story.Story):
+class Page(story.FleetCase):
     def setUp(self):
         self.tab = browser.Browser()
         self.addCleanup(self.tab.close)
@@ -26,13 +27,13 @@ class Page(story.Story):
         self.assertEqual([fault for fault in self.tab.faults() if not any(word in fault for word in expected)], [])
 
     def tab_to(self, text):
-        """By the Tab key alone; each stop on the way shows that it has the focus."""
+        """Moves the focus to `text` using only the Tab key, and checks that each stop has a visible focus indicator."""
         for _ in range(60):
             self.tab.call("key", "Tab")
-            said, outline = self.tab.page("evaluate", """(({ activeElement: at } = document) => [at.ariaLabel ?? at.innerText,
+            output, outline = self.tab.page("evaluate", """(({ activeElement: at } = document) => [at.ariaLabel ?? at.innerText,
                 at === document.body || getComputedStyle(at).outlineStyle])()""")
-            self.assertNotEqual(outline, "none", said)
-            if said == text:
+            self.assertNotEqual(outline, "none", output)
+            if output == text:
                 return
         self.fail(f"the keyboard does not reach {text}")
 
@@ -43,9 +44,9 @@ class Page(story.Story):
 
 
 class OneFleet(Page):
-    """One browser and one fleet for all: to start them is most of the cost."""
+    """All checks share one browser and one fleet, because starting them takes most of the time."""
 
-    def test_a_fleet_from_its_first_day_into_trouble(self):
+    def test_page_follows_fleet_from_empty_to_failing(self):
         self.home = scenes.Home(self.fleet, lambda node, *options, **more: node.start("--http", "0", *options, **more))
         self.nas = self.home.nas
         self.check_token()
@@ -65,11 +66,11 @@ class OneFleet(Page):
         web = served.by_web(self.nas)
         self.tab.faults()
         self.tab.open(web)
-        self.check_trouble()
+        self.check_problems()
         timeline.check_trouble(self.tab)
-        self.check_settling()
+        self.check_conflicts()
         self.check_signing()
-        self.check_lying_agent()
+        self.check_malicious_agent()
         self.assert_no_faults()
         web.close()
 
@@ -80,26 +81,26 @@ class OneFleet(Page):
         self.assertEqual(http.fetch("/page.js", headers={"Accept-Encoding": "identity", "Authorization": None}).status, 406)
         tab.tab(http)
         tab.page("goto", f"{http.url}/#token=0000")
-        tab.wait("main", "does not take that token")
+        tab.wait("main", "rejected that token")
         self.assert_no_faults("401")
         tab.page("fill", "[name=token]", http.token)
         tab.call("key", "Enter")
-        tab.wait("main", "No problems 1 machine; 0 jobs .*There are no jobs yet")
+        tab.wait("main", "No problems 1 node; 0 jobs .*There are no jobs yet")
         tab.go("#/settle")
-        tab.wait("[aria-label='Notices not sent']", "There is no channel")
+        tab.wait("[aria-label='Unsent alerts']", "No alert channel")
         tab.page("goto", http.link)
-        fleet.wait_until(lambda: http.token not in tab.page("url"), 30, "the token has left the address")
+        fleet.wait_until(lambda: http.token not in tab.page("url"), 30, "the token is removed from the URL")
         tab.page("reload")
-        tab.wait(".bar", "as nas sees it . ?live")
+        tab.wait(".bar", "as seen by nas . ?live")
 
     def check_now(self):
         tab = self.tab
-        tab.wait("main", "No problems 3 machines; 8 jobs, 1 paused")
+        tab.wait("main", "No problems 3 nodes; 8 jobs, 1 paused")
         tab.wait(".chips", "^. ?nas . ?pi . ?shed$")
         tab.wait("[aria-label=Running] tr", "backup nas . ?running")
-        tab.wait("[aria-label='The next hour'] header", "4 jobs")
-        tab.wait("[aria-label='The next hour'] td:nth-child(2)", r"\A((check-door|sensor)\n){2}report\nupload\Z")
-        tab.wait("[aria-label=Lately] tr", "check-door . ?ok")
+        tab.wait("[aria-label='Next hour'] header", "4 jobs")
+        tab.wait("[aria-label='Next hour'] td:nth-child(2)", r"\A((check-door|sensor)\n){2}report\nupload\Z")
+        tab.wait("[aria-label='Recent runs'] tr", "check-door . ?ok")
         self.assert_fits_a_phone()
 
     def check_jobs(self):
@@ -128,42 +129,43 @@ class OneFleet(Page):
         tab.wait("dl", r"Next ((Mon|Thu) \d+ \w+ (\d+ )?)?04:00:00.*(Mon|Thu)")
         tab.wait(".read-only", "katydid web")
         self.assertEqual(tab.call("texts", "main button"), [])
-        def heir_is_told():
+        def successor_is_shown():
             owner = self.nas.ask("owner", "certificates")["owner"]
-            heir = self.nas.ask("owner", "certificates", "--without", owner)["owner"]
-            return re.search(f"Owner {owner} .* {heir} would take it over", tab.text("dl"))
-        fleet.wait_until(heir_is_told, 30, "the page tells who would take over")
+            successor = self.nas.ask("owner", "certificates", "--without", owner)["owner"]
+            return re.search(f"Owner {owner} .* {successor} would take it over", tab.text("dl"))
+        fleet.wait_until(successor_is_shown, 30, "the page shows the successor")
         self.assert_fits_a_phone()
 
     def check_nodes(self):
         tab = self.tab
         tab.go("#/nodes")
-        tab.wait("tr", r"^nas this one . ?alive \d running \d\d 0ms [\d.]+ [kM]B used, [\d.]+ [MGT]B free [\d.]+ role=storage")
+        tab.wait("tr", r"^nas this node . ?alive \d running \d\d 0ms [\d.]+ [kM]B used, [\d.]+ [MGT]B free [\d.]+ role=storage")
         self.assert_fits_a_phone()
         tab.go("#/nodes?search=sensor")
         tab.wait("td:first-child", r"\Api\nshed\Z")
         tab.go("#/nodes/nas")
-        tab.wait("[aria-label='If it dies']", "48 of them no other node may run.*backup ! ?stands still")
+        tab.wait("[aria-label='If this node fails']", "48 of them cannot run on any other node.*backup ! ?will not run")
         self.assert_fits_a_phone()
 
     def check_second_attempt(self):
-        """On another node than the one that serves the page; meanwhile its due time counts as failed."""
+        """Checks a retry on a node other than the one serving the page. Until it ends, the due time counts as
+        failed."""
         tab, tried, gate = self.tab, self.fleet.path("tried"), self.fleet.path("again")
         os.mkfifo(gate)
         self.nas.add("again", "--event", "never", "--node", "pi", "--retry", "1", "--retry-delay", "1s",
                      "--shell", f"mkdir {tried} 2>&- && exit 1; echo second; cat {gate}")
         self.nas.run("run", "again")
         tab.go("#/timeline?span_ms=60000&job=again")
-        tab.page("click", timeline.CANVAS, {"position": timeline.point_at(tab, "busy", "running on pi .*tried again")})
-        tab.wait("main", "running .*tried again .*Log .* second")
+        tab.page("click", timeline.CANVAS, {"position": timeline.point_at(tab, "busy", "running on pi .*retry")})
+        tab.wait("main", "running .*, retry .*Log .* second")
         tab.page("click", ".story a[href*='run=']")
-        tab.wait("main", "failed .*It is being tried again on pi")
+        tab.wait("main", "failed .*A retry is running on pi")
         tab.go("#/jobs?search=again")
         tab.wait("tr", "^again .*running")
         with open(gate, "w", encoding="utf-8"):
             tab.go("#/now")
             tab.wait("[aria-label=Running] tr", "again pi")
-        tab.wait("[aria-label=Lately] tr", "again . ?ok pi")
+        tab.wait("[aria-label='Recent runs'] tr", "again . ?ok pi")
         self.nas.run("rm", "again")
 
     def check_hostile_text(self):
@@ -192,37 +194,37 @@ class OneFleet(Page):
         self.tab.wait(".bar", "live")
         self.assertNotIn("Not connected", self.tab.text())
 
-    def check_trouble(self):
+    def check_problems(self):
         tab = self.tab
         tab.wait("h1", "Needs attention")
         for line in ("node shed has been offline", "job upload: failed; katydid why upload .* on nas: exit 12",
                      "channel phone cannot send", "node pi was cloned"):
             tab.wait(".findings li", line)
-        tab.wait(".note.warn", "1 job was changed in two places")
-        tab.wait("[aria-label=Lately]", "In part: no answer from shed")
-        tab.wait(".chips li", "shed away for")
+        tab.wait(".note.warn", "1 job has conflicting edits")
+        tab.wait("[aria-label='Recent runs']", "Incomplete: no answer from shed")
+        tab.wait(".chips li", "shed offline for")
         tab.go("#/jobs?show=failed")
         tab.wait("tr", "^upload every 30m nas . ?failed")
         tab.page("waitForSelector", "tr:has-text('upload') [aria-label='last outcomes: ok, failed']")
         self.assertNotIn("certificates", tab.text())
 
-    def check_settling(self):
+    def check_conflicts(self):
         tab = self.tab
         tab.go("#/settle")
-        tab.wait("[aria-label='Ran twice'] tr", "check-door . ?ok on (nas|pi) ?. ?ok on (?!\\1)(nas|pi)")
+        tab.wait("[aria-label='Duplicate runs'] tr", "check-door . ?ok on (nas|pi) ?. ?ok on (?!\\1)(nas|pi)")
         tab.wait("[aria-label=Clones] tr", r"^pi 127\.[\d.]+:\d+")
-        tab.wait("[aria-label='Notices not sent']", "channel phone cannot send")
-        tab.wait("[aria-label=Conflicts] tr", "^report")
+        tab.wait("[aria-label='Unsent alerts']", "channel phone cannot send")
+        tab.wait("[aria-label='Edit conflicts'] tr", "^report")
         self.assert_fits_a_phone()
         tab.page("click", "text=choose among 2")
-        other = tab.wait("[aria-label='The other version']", r"every: \D*(\d+m)")[1]
-        tab.page("click", "text=Go on from this one")
+        other = tab.wait("[aria-label='Conflicting version']", r"every: \D*(\d+m)")[1]
+        tab.page("click", "text=Edit this version")
         tab.wait(".difference div", rf"^\+ every: \D*{other}")
         tab.page("click", "text=Sign as")
         tab.wait("[role=status]", "Signed")
         self.assertRegex(self.nas.run("show", "report", status=None).stdout, rf"\A\s*report:\s+every: \D*{other}")
         tab.go("#/settle")
-        tab.wait("[aria-label=Conflicts]", "No job was changed in two places")
+        tab.wait("[aria-label='Edit conflicts']", "No job has conflicting edits")
 
     def check_signing(self):
         tab, shown = self.tab, lambda: self.nas.run("show", "scrub", status=None).stdout
@@ -245,7 +247,7 @@ class OneFleet(Page):
         tab.wait(".difference .good", r"\A\+ cron")
         self.assert_fits_a_phone()
         self.nas.run("set", "scrub", "--note", "of a colleague")
-        tab.page("click", "text=Compare with theirs")
+        tab.page("click", "text=Compare with latest")
         tab.wait(".difference div", "^- note: .*of a colleague")
         self.assertIn("0 3 1", shown())
         tab.page("click", "text=Sign as")
@@ -257,8 +259,8 @@ class OneFleet(Page):
         tab.wait("[role=status]", "Signed")
         self.nas.run("show", "hello")
 
-    def check_lying_agent(self):
-        """Asked for one job, it tells of another."""
+    def check_malicious_agent(self):
+        """Checks the page against a malicious agent that returns a different job than the one requested."""
         tab = self.tab
         tab.page("evaluate", """void (fetch = ((honest) => (url, options) =>
             honest(url.replace("v1/job?job=hello", "v1/job?job=scrub"), options))(fetch))""")
@@ -270,8 +272,8 @@ class OneFleet(Page):
         tab.wait("[aria-label=Definition]", "hello:")
 
 
-class Measured(Page):
-    """For tools/measure."""
+class Performance(Page):
+    """Performance measurements for tools/measure."""
 
     def setUp(self):
         if not FULL:
@@ -281,7 +283,7 @@ class Measured(Page):
         self.node, self.http = self.works.first, self.works.http
 
     def shown_at(self, condition):
-        """A script: the time at which the first frame in which that holds has been drawn."""
+        """Returns JavaScript that resolves to the time at which the first frame satisfying `condition` was drawn."""
         return f"""new Promise((done) => {{
             const look = () => ({condition}) && (observer.disconnect(), requestAnimationFrame(() => setTimeout(() => done(Date.now()))));
             const observer = new MutationObserver(look);
@@ -290,34 +292,34 @@ class Measured(Page):
         }})"""
 
     def first_view(self, place, condition):
-        """(ms, kB) in a tab that has nothing but the token."""
+        """Loads `place` in a new tab with an empty cache. Returns (ms to first view, kB transferred)."""
         self.tab.tab(self.http)
         self.tab.page("addInitScript", f"sessionStorage['katydid.token'] = '{self.http.token}'; window.shown = {self.shown_at(condition)}")
         self.tab.call("count")
         self.tab.page("goto", f"{self.http.url}/{place}")
         took_ms = self.tab.page("evaluate", "shown.then((at) => at - performance.timeOrigin)")
-        time.sleep(1)  # what is asked for after the first picture counts too
+        time.sleep(1)  # also count requests made after the first paint
         return took_ms, self.tab.call("received") / 1000
 
     def event_ms(self, number):
-        """From the end of a command to the picture that shows it."""
+        """Returns the delay in ms from the end of a command to the frame that shows it."""
         job = f"mark{number}"
         self.node.add(job, "--event", "never", "--", "true")
-        time.sleep(2)  # events come one by one here; a stream of them is shown at the page's pace
-        rows = "[...document.querySelectorAll('[aria-label=Lately] tbody tr')]"
+        time.sleep(2)  # space out the events, because the page throttles bursts
+        rows = "[...document.querySelectorAll('[aria-label=\"Recent runs\"] tbody tr')]"
         self.tab.page("evaluate", f"void (window.shown = {self.shown_at(f'{rows}.some((row) => row.textContent.includes({json.dumps(job)}))')})")
         self.node.run("run", job, "--wait")
         return self.tab.page("evaluate", "shown") - served.ms(self.http.parts("/v1/runs", "run", job=job)[0]["ended"])
 
     def check_absence_among_many_jobs(self):
-        """It is over, so only the story knows of it, behind a line for each job."""
+        """Checks that a past outage is shown, although it is only in the event log, behind one entry per job."""
         other = self.fleet.node("hall-1-press-2")
         other.kill()
         self.works.wait_for(self.works.DEAD_COUNT + 1, "dead")
         other.start("--no-beacon")
         self.works.wait_for(self.works.ALIVE_COUNT, "alive")
         self.tab.go("#/timeline?span_ms=3600000")
-        self.tab.wait(".account", "21 nodes away .*Take-overs after")
+        self.tab.wait(".account", "21 nodes offline .*Takeovers after")
 
     def test_three_hundred_nodes_and_ten_thousand_jobs(self):
         whole = "document.querySelector('tbody tr') && !document.querySelector('.waiting')"

@@ -1,4 +1,4 @@
-# test_parts.py - a due time in several runs: shards, N nodes; what people see of them; a shard whose node dies.
+# test_parts.py - fan-out runs (shards, or N nodes): how they are displayed, and what happens when a shard's node dies.
 import os
 
 import fleet
@@ -8,7 +8,7 @@ import trio
 LATER = ("--at", "in 5h")
 
 
-class Parts(trio.Story):
+class FanOut(trio.ThreeNodeCase):
     def test_shards_and_nodes(self):
         self.node = self.nodes[0]
         self.check_too_many()
@@ -18,14 +18,14 @@ class Parts(trio.Story):
         self.check_killed_node()
 
     def check_too_many(self):
-        said = self.node.run("add", "wide", *LATER, "--spread", "4", *fleet.USER, "--", "true", status=fleet.FAILED).stderr
-        self.assertRegex(said, r"^katydid: wide: .* 4 nodes, and 3 nodes match;.*\n$")
+        output = self.node.run("add", "wide", *LATER, "--spread", "4", *fleet.USER, "--", "true", status=fleet.FAILED).stderr
+        self.assertRegex(output, r"^katydid: wide: .* 4 nodes, but only 3 nodes match;.*\n$")
 
     def check_shards(self):
         node, after = self.node, self.mark("after")
-        said = node.run("add", "cut", *LATER, "--shards", "5", *fleet.USER, "--shell",
+        output = node.run("add", "cut", *LATER, "--shards", "5", *fleet.USER, "--shell",
                         "echo $KATYDID_SHARD of $KATYDID_SHARDS").stderr
-        self.assertIn("5 shards, and 3 nodes match: a node takes several", said)
+        self.assertIn("5 shards, but only 3 nodes match; some nodes will run several shards", output)
         node.add("then", "--after", "cut", "--busy", "allow", "--shell", after.line)
         self.wait_equal_tables()
         end = node.ask("run", "cut", "--wait")
@@ -39,8 +39,8 @@ class Parts(trio.Story):
         table = node.run("runs", "cut").stdout
         self.assertRegex(table, r"\n  shard 3/5 +ok +(anna|bert|cleo) ")
         self.assertLessEqual(max(map(len, table.splitlines())), 80, table)
-        fleet.wait_until(lambda: node.ended("then", "ok"), 30, "what comes after it runs")
-        self.assertEqual((len(node.runs("then")), len(after.starts())), (1, 1), "once, after the whole")
+        fleet.wait_until(lambda: node.ended("then", "ok"), 30, "the downstream job runs")
+        self.assertEqual((len(node.runs("then")), len(after.starts())), (1, 1), "runs once, after all shards")
 
     def check_failing_shard(self):
         self.node.add("odd", *LATER, "--shards", "3", "--retry", "1", "--retry-delay", "100ms",
@@ -56,7 +56,7 @@ class Parts(trio.Story):
     def check_two_nodes(self):
         pair = self.mark("pair")
         self.node.add("pair", "--every", "1s", "--spread", "2", "--shell", pair.line)
-        rows = fleet.wait_until(lambda: self.node.ended("pair", "ok")[1:], 30, "it ran twice")
+        rows = fleet.wait_until(lambda: self.node.ended("pair", "ok")[1:], 30, "ran twice")
         for row in rows:
             started = {node for _, run, node, _ in pair.starts() if run in [part["run"] for part in row["parts"]]}
             self.assertEqual((len(row["parts"]), len(started)), (2, 2), row)
@@ -73,11 +73,11 @@ class Parts(trio.Story):
         victim = self.fleet.node(next(node for _, _, node, _ in mark.starts() if node != owner.name))
         victim.kill()
         os.mkdir(gate)
-        whole = fleet.wait_until(lambda: [row for row in owner.runs("slow", status=None) if row["outcome"]], 60, "it ends")[0]
+        whole = fleet.wait_until(lambda: [row for row in owner.runs("slow", status=None) if row["outcome"]], 60, "the run ends")[0]
         self.assertEqual(whole["outcome"], "ok", whole)
         self.assertNotIn(victim.name, [part["node"] for part in whole["parts"]])
-        said = owner.run("run", "odd", "--on", victim.name, status=fleet.FAILED).stderr
-        self.assertIn("it is not alive", said)
+        output = owner.run("run", "odd", "--on", victim.name, status=fleet.FAILED).stderr
+        self.assertIn("appears to be offline", output)
 
 
 if __name__ == "__main__":

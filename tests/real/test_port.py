@@ -1,4 +1,4 @@
-# test_port.py - a port that is left to the kernel stays when the network process, or the agent, starts anew.
+# test_port.py - a port chosen by the kernel is kept when the network process or the agent restarts.
 import re
 
 import fleet
@@ -6,19 +6,19 @@ import story
 
 
 def ports_of(node):
-    """Of each start of a network process, in order."""
+    """Returns the listening port of each network process that the node has started, in order."""
     return re.findall(r"listening on [0-9.]+:(\d+)", node.log_text())
 
 
-class Port(story.Story):
-    def test_a_new_process_listens_where_the_one_before_did(self):
+class Port(story.FleetCase):
+    def test_port_is_kept_across_restarts(self):
         node = self.fleet.node("one")
         node.init()
         node.start(port=0)
         first, = ports_of(node)
         for count in (2, 3):
             node.kill_network_process()
-            fleet.wait_until(lambda: len(ports_of(node)) == count, 30, "a new one listens")
+            fleet.wait_until(lambda: len(ports_of(node)) == count, 30, "a new network process is listening")
             node.wait_ready()
         node.stop()
         node.start(port=0)

@@ -1,5 +1,5 @@
-# test_queue.py - the disciplines on real processes. Order is tested behind gates, where slowness changes nothing;
-# times are reported beside those of the textbook's tables.
+# test_queue.py - queue disciplines with real processes. Jobs block on gate files, so the order checks do not depend on
+# timing. Times are only reported, next to the textbook values.
 import datetime
 import json
 import os
@@ -9,7 +9,7 @@ import time
 import fleet
 import story
 
-# Works for so many seconds, of which time that it was frozen is no part, and notes when it began and ended.
+# Script that works for a given number of seconds, excluding time spent frozen, and records its start and end.
 WORK = """
 import sys, time
 name, left, path = sys.argv[1], float(sys.argv[2]), sys.argv[3]
@@ -23,7 +23,7 @@ open(path, "a").write(f"{name} {began} {last}\\n")
 """
 UNIT_S = 0.25
 
-# discipline: (arrival, length, priority, end) of each run, and how often one gives way to another
+# Maps each discipline to the (arrival, length, priority, end) of each run and the number of preemptions.
 TABLES = {
     "fifo": ([(0, 8, 50, 8), (1, 4, 50, 12), (2, 9, 50, 21), (3, 5, 50, 26)], 3),
     "sjf": ([(0, 8, 50, 8), (1, 4, 50, 12), (2, 9, 50, 26), (3, 5, 50, 17)], 3),
@@ -38,7 +38,7 @@ def instant(seconds):
     return datetime.datetime.fromtimestamp(seconds, datetime.timezone.utc).isoformat(timespec="milliseconds")
 
 
-class Queue(story.Story):
+class Queue(story.FleetCase):
     def begin(self, discipline, *options):
         node = self.fleet.node("one")
         node.init()
@@ -46,7 +46,7 @@ class Queue(story.Story):
         return node
 
     def gated(self, node, name, *options):
-        """Runs now, and until its gate is opened."""
+        """Starts a run that blocks until open_gate() is called."""
         line = f"touch {self.fleet.path(name)}.began; until [ -e {self.fleet.path(name)}.gate ]; do sleep 0.05; done"
         node.add(name, "--every", "30d", *options, "--shell", line)
         node.run("run", name)
@@ -56,14 +56,14 @@ class Queue(story.Story):
         open(self.fleet.path(f"{name}.gate"), "w", encoding="ascii").close()
 
     def order_of(self, node, jobs):
-        """In which order these run when all have come, one after another, while the slot was taken."""
+        """Queues `jobs` one by one while the only slot is occupied, and returns the order in which they run."""
         self.gated(node, "gate", "--preemptible", "no")
         for number, (name, options) in enumerate(jobs.items(), 1):
             node.add(name, "--every", "30d", *options, "--shell", f"echo {name} >> {self.fleet.path('order')}")
             node.run("run", name)
             fleet.wait_until(lambda: node.status()["queued"] == number, 30, f"{name} waits")
         self.open_gate("gate")
-        fleet.wait_until(lambda: len(node.ended(None, "ok")) == len(jobs) + 1, 60, "all have run")
+        fleet.wait_until(lambda: len(node.ended(None, "ok")) == len(jobs) + 1, 60, "all jobs have run")
         with open(self.fleet.path("order"), encoding="ascii") as file:
             return "".join(file.read().split())
 
@@ -90,9 +90,9 @@ class Queue(story.Story):
         time.sleep(0.5)
         self.open_gate("long")
         time.sleep(1)
-        self.assertEqual(node.ended("long"), [])  # it cannot see its gate
+        self.assertEqual(node.ended("long"), [])  # the run is frozen, so it cannot see its gate open
         self.open_gate("short")
-        row = fleet.wait_until(lambda: node.ended("long", "ok"), 30, "it went on")[0]
+        row = fleet.wait_until(lambda: node.ended("long", "ok"), 30, "the run resumed")[0]
         self.assertIn("frozen for", row["reason"])
 
     def test_round_robin_lets_the_second_end_before_the_first(self):
@@ -100,27 +100,27 @@ class Queue(story.Story):
         self.gated(node, "first")
         self.gated(node, "second")
         self.open_gate("second")
-        fleet.wait_until(lambda: node.ended("second", "ok"), 30, "it had its slices")
+        fleet.wait_until(lambda: node.ended("second", "ok"), 30, "the run got its time slices")
         self.open_gate("first")
-        fleet.wait_until(lambda: node.ended("first", "ok"), 30, "so had the other")
+        fleet.wait_until(lambda: node.ended("first", "ok"), 30, "the other run got its time slices")
 
-    def test_what_an_agent_cannot_have_is_refused(self):
+    def test_unsupported_queue_options_are_refused(self):
         node = self.fleet.node("one")
         node.init()
-        for option, value, words in (("--queue", "lottery", "there are fifo"), ("--queue", "sjf:1s", "only round-robin"),
+        for option, value, words in (("--queue", "lottery", "use fifo"), ("--queue", "sjf:1s", "only round-robin"),
                                      ("--queue", "round-robin:1ms", "10ms to 1h"), ("--slots", "0", "1 to 1024"),
                                      ("--resource", "gpu=1000000000000", "1 to 10000000"), ("--resource", "gpu", "like gpu=1")):
-            said = node.run("agent", option, value, status=fleet.USAGE).stderr
-            self.assertIn(words, said)
+            output = node.run("agent", option, value, status=fleet.USAGE).stderr
+            self.assertIn(words, output)
         for option, value, words in (("--priority", "101", "100"), ("--demand", "gpu=0", "from 1 to"),
                                      ("--demand", "cpu=1000000000000", "cores"), ("--max-parallel", "0", "1 to 64"),
                                      ("--wait-limit", "2d", "at most 23h")):
-            said = node.run("add", "x", "--every", "1h", option, value, *fleet.USER, "--", "true", status=fleet.USAGE).stderr
-            self.assertIn(words, said)
-            self.assertEqual(len(said.strip().splitlines()), 1)
+            output = node.run("add", "x", "--every", "1h", option, value, *fleet.USER, "--", "true", status=fleet.USAGE).stderr
+            self.assertIn(words, output)
+            self.assertEqual(len(output.strip().splitlines()), 1)
 
     def start_table(self, discipline, runs, begin_s):
-        """In a fleet of its own. Returns the file in which the runs note their times."""
+        """Starts one textbook example in its own fleet. Returns the file in which the runs record their times."""
         node = self.fleet.node(discipline.partition(":")[0])
         keys = ("--keys", self.fleet.path(f"{node.name}.keys"))
         node.run(*keys, "init", "--name", node.name)
@@ -133,7 +133,7 @@ class Queue(story.Story):
         node.run(*keys, "apply", "-", *fleet.USER, stdin=json.dumps({"katydid": 1, "jobs": jobs}))
         return node, path
 
-    def test_the_tables_of_the_textbook(self):
+    def test_textbook_scheduling_examples(self):
         begin_s = int(time.time()) + 4
         started = {name: self.start_table(name, runs, begin_s + number * 0.1) for number, (name, (runs, _)) in enumerate(TABLES.items())}
         time.sleep(max(0, begin_s + 28 * UNIT_S - time.time()))

@@ -1,4 +1,4 @@
-# test_queue_command.py - what the command line shows of run queues, and the demands it refuses.
+# test_queue_command.py - how the command line shows run queues, and which resource demands it refuses.
 import datetime
 import os
 import re
@@ -8,10 +8,10 @@ import fleet
 import story
 
 NEVER = ("--cron", "0 0 29 2 *")
-ASKING_S = 2  # for so long the agent waits for a node
+QUERY_TIMEOUT_S = 2  # how long the agent waits for another node's reply
 
 
-class Queues(story.Story):
+class Queues(story.FleetCase):
     def start(self, *options):
         self.one = self.fleet.node("one")
         self.one.init()
@@ -21,24 +21,24 @@ class Queues(story.Story):
         two = self.fleet.join("two", self.one, "--label", "site=b", start=False)
         two.start(*options)
         has_told = lambda node: [bool(row["capacity"]) and row["state"] for row in node.ask("members")["items"]]
-        fleet.wait_each([self.one, two], lambda node: has_told(node) == ["alive"] * 2, 30, "they have met")
+        fleet.wait_each([self.one, two], lambda node: has_told(node) == ["alive"] * 2, 30, "the nodes are connected")
         return two
 
     def order(self, job, *options, node="one"):
-        """A run that goes on until it is let go. Returns when it is in the queue."""
+        """Requests a run that blocks until release() is called. Returns once the run is queued."""
         gate = self.fleet.path(job)
         self.one.add(job, *NEVER, "--node", node, *options, "--", "sh", "-c", f"until [ -e {gate} ]; do sleep 0.1; done")
         self.one.run("run", job)
         fleet.wait_until(lambda: self.turn(job), 30, f"{job} is in a queue")
 
-    def let_go(self, job):
+    def release(self, job):
         open(self.fleet.path(job), "w", encoding="utf-8").close()
         return fleet.wait_until(lambda: self.one.ended(job, "ok"), 30, f"{job} has ended")[0]
 
     def turn(self, job):
         return next((run for node in self.one.ask("queue")["items"] for run in node["runs"] if run["job"] == job), None)
 
-    def test_who_waits_on_another_node_is_shown_everywhere(self):
+    def test_run_queued_on_one_node_is_shown_on_all(self):
         self.start()
         self.join("--slots", "1", "--queue", "fifo")
         self.order("backup", "--priority", "80", "--length", "50s", node="two")
@@ -64,8 +64,8 @@ class Queues(story.Story):
         states = {job["name"]: [run["state"] for run in job["queue"]] for job in self.one.ask("jobs")}
         self.assertEqual(states, {"backup": ["running"], "report": ["waiting"], "mail": ["waiting"]})
 
-        self.let_go("backup")
-        row = self.let_go("report")
+        self.release("backup")
+        row = self.release("report")
         self.assertGreater(row["waited_ms"], 0)
         self.assertIsNone(row["queue"])
         self.assertIsNotNone(row["start_error_ms"])
@@ -73,7 +73,7 @@ class Queues(story.Story):
         self.assertRegex(self.one.run("runs", "report", "--long").stdout,
                          r"TOOK +WAITED +FROZEN +CPU +MEMORY +WRITTEN +START-OFF +END-OFF +RUN")
 
-    def test_frozen_time_is_told_and_is_no_run_time(self):
+    def test_frozen_time_is_reported_separately_from_run_time(self):
         self.start("--slots", "1", "--queue", "srtf")
         self.order("long", "--length", "1h")
         fleet.wait_until(lambda: self.one.runs("long")[0]["started"], 30, "long has begun")
@@ -81,8 +81,8 @@ class Queues(story.Story):
         fleet.wait_until(lambda: self.turn("long")["frozen_ms"] > 500, 30, "long is frozen")
         for command in (["runs"], ["why", "long"], ["jobs"]):
             self.assertRegex(self.one.run(*command).stdout, r"frozen for .*, having run ", command)
-        self.let_go("short")
-        row = self.let_go("long")
+        self.release("short")
+        row = self.release("long")
         self.assertGreater(row["frozen_ms"], 500)
         whole_ms = unix_ms(row["ended"]) - unix_ms(row["started"])
         self.assertEqual(row["took_ms"], whole_ms - row["frozen_ms"])
@@ -96,18 +96,18 @@ class Queues(story.Story):
         two.freeze()
         begun = time.monotonic()
         self.assertIn("behind first", self.one.run("jobs").stdout)
-        self.report("jobs beside a silent node", time.monotonic() - begun, "s", f"about {ASKING_S}")
+        self.report("jobs beside a silent node", time.monotonic() - begun, "s", f"about {QUERY_TIMEOUT_S}")
         self.assertIn("behind first", self.one.run("runs", status=fleet.PARTIAL).stdout)
         answer = self.one.ask("queue", status=fleet.PARTIAL)
         self.assertEqual(([node["node"] for node in answer["items"]], answer["unreachable"]), (["one"], ["two"]))
         two.thaw()
 
-    def test_the_root_sets_the_discipline_of_the_fleet(self):
+    def test_root_key_sets_fleet_wide_discipline(self):
         self.start()
         self.join("--queue", "fifo")
         self.one.run("queue", "--set", "round-robin:2s")
         disciplines = lambda: [node["discipline"] for node in self.one.ask("queue")["items"]]
-        fleet.wait_until(lambda: disciplines() == ["round-robin:2s", "fifo"], 30, "the fleet's holds where none is own")
+        fleet.wait_until(lambda: disciplines() == ["round-robin:2s", "fifo"], 30, "the fleet setting applies to nodes without their own")
 
         for wrong in (["--set", "lottery"], ["--set", "fifo:1s"], ["--set", "sjf", "--node", "one"], ["--root", "x"],
                       ["--limit", "1001"], ["--node", "no name"]):
@@ -117,7 +117,7 @@ class Queues(story.Story):
         os.rename(os.path.join(self.fleet.keys, "root.key"), away)
         self.assertIn("no root key", self.one.run("queue", "--set", "sjf", status=fleet.FAILED).stderr)
         self.one.run("queue", "--set", "sjf", "--root", away)
-        fleet.wait_until(lambda: disciplines() == ["sjf", "fifo"], 30, "the later setting holds")
+        fleet.wait_until(lambda: disciplines() == ["sjf", "fifo"], 30, "the later setting applies")
 
     def refusal(self, *options):
         return self.one.run("add", "big", *NEVER, *fleet.USER, *options, "--", "true", status=fleet.FAILED).stderr
@@ -129,7 +129,7 @@ class Queues(story.Story):
         self.assertEqual((capacities["two"]["gpu"], capacities["one"]["slots"]), (1, 2))
 
         self.assertIn("big: gpu=2 fits no node; the nearest is two with gpu=1;", self.refusal("--demand", "gpu=2"))
-        self.assertIn("the nearest is two with slots=3; demand less, or start an agent with --slots 4",
+        self.assertIn("the nearest is two with slots=3; request less, or start an agent with --slots 4",
                       self.refusal("--demand", "slots=4"))
         self.assertIn("with no tape", self.refusal("--demand", "tape=1"))
         self.assertIn("fits no node;", self.refusal("--demand", "gpu=1", "--demand", "modem=1"))

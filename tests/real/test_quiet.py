@@ -1,4 +1,4 @@
-# test_quiet.py - nodes whose tables are equal send nothing to repair them, by counter.
+# test_quiet.py - nodes with equal job tables send no anti-entropy traffic, according to their byte counters.
 import time
 
 import fleet
@@ -6,17 +6,17 @@ import story
 import trio
 
 
-class Quiet(trio.Story):
+class IdleTraffic(trio.ThreeNodeCase):
     def test_equal_tables_cost_nothing(self):
         node = self.nodes[0]
         for number in range(20):
             node.add(f"job-{number}", "--every", "30d", "--", "true")
         node.run("pause", "job-1")
         node.run("rm", "job-2")
-        node.add("tick", "--every", "1s", "--", "true")  # the ledger is not the table: it may talk
+        node.add("tick", "--every", "1s", "--", "true")  # ledger traffic is not counted as table repair
         self.wait_equal_tables()
-        # A mismatch that was seen a moment ago may still be looked into.
-        fleet.wait_until(lambda: self.is_quiet_for(3), 60, "what had to be repaired is repaired")
+        # Repair of a recent mismatch may still be in progress.
+        fleet.wait_until(lambda: self.is_quiet_for(3), 60, "anti-entropy has finished")
         before, length_s = self.repair_bytes(), fleet.count(15, 60)
         time.sleep(length_s)
         after = self.repair_bytes()

@@ -1,4 +1,4 @@
-# test_race.py - people decide differently on two sides of a cut: stopping beats starting, deleting beats editing.
+# test_race.py - conflicting changes on two sides of a partition: pause beats resume, and delete beats edit.
 import fleet
 import network
 import story
@@ -11,14 +11,14 @@ jobs:
 """
 
 
-class Race(trio.Story):
+class Race(trio.ThreeNodeCase):
     network_kind = network.Namespaces
 
-    def test_people_on_two_sides_of_a_cut(self):
+    def test_conflicting_changes_across_a_partition(self):
         alone, other = self.nodes[0], self.nodes[1]
         self.begin(alone)
         self.cut(alone)
-        # The pause that was there is lifted here, by somebody who cannot know of a new one there.
+        # One side lifts the existing pause while the other side concurrently adds a new one.
         alone.run("pause", "stopped", "--note", "the second one")
         other.run("resume", "stopped")
         self.assertFalse(self.is_paused(other, "stopped"))
@@ -26,7 +26,7 @@ class Race(trio.Story):
         self.edit(other, "gone", "edited")
         self.edit(alone, "torn", "one")
         self.edit(other, "torn", "other")
-        fleet.wait_until(lambda: self.starts_since_cut("stopped"), 30, "it runs where nobody knows better")
+        fleet.wait_until(lambda: self.starts_since_cut("stopped"), 30, "the job runs on the side that has not seen the pause")
         self.heal(alone)
         took_s = self.wait_equal_tables()
         self.report("from the heal to equal tables", round(took_s, 1), "s", "<= 10")
@@ -35,7 +35,7 @@ class Race(trio.Story):
             self.check(node)
         self.check_silence()
         other.run("resume", "stopped")
-        self.assertFalse(self.is_paused(other, "stopped"), "whoever knows both pauses lifts both")
+        self.assertFalse(self.is_paused(other, "stopped"), "a resume after the heal lifts both pauses")
 
     def begin(self, node):
         self.marks = {}
@@ -44,14 +44,14 @@ class Race(trio.Story):
             node.add(name, "--every", "1s", "--shell", self.marks[name].line)
         node.run("pause", "stopped", "--note", "the first one")
         self.wait_equal_tables()
-        fleet.wait_until(lambda: all(self.marks[name].starts() for name in ("gone", "torn")), 30, "they run")
+        fleet.wait_until(lambda: all(self.marks[name].starts() for name in ("gone", "torn")), 30, "the jobs run")
 
     def cut(self, alone):
         for node in self.others(alone):
             self.fleet.network.cut(alone.index, node.index)
             self.fleet.network.cut(node.index, alone.index)
         for node in self.nodes:
-            fleet.wait_until(lambda: trio.alive_count(node) < 3, 30, "the cut is noticed")
+            fleet.wait_until(lambda: trio.alive_count(node) < 3, 30, "the partition is detected")
         self.cut_ms = trio.now_ms()
 
     def heal(self, alone):
@@ -76,7 +76,7 @@ class Race(trio.Story):
         self.assertTrue(torn[0]["conflicts"], "the edit that lost is shown")
 
     def check_silence(self):
-        """Neither starts again, once everybody knows."""
+        """Asserts that neither the paused nor the deleted job starts again after all nodes have converged."""
         counts = {name: len(self.marks[name].starts()) for name in ("stopped", "gone")}
         tick = self.mark("tick")
         self.nodes[0].add("tick", "--every", "1s", "--shell", tick.line)

@@ -21,7 +21,7 @@ def counted_labels(http):
     return {(outcome, reason) for outcome, reason, count in samples if int(count)}
 
 
-class Reasons(story.Story):
+class Reasons(story.FleetCase):
     def check_codes(self):
         """Returns the text of the self-pause."""
         node = self.fleet.node("one")

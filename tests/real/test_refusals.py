@@ -1,4 +1,4 @@
-# test_refusals.py - an agent that must not start says why in one line, and what to type.
+# test_refusals.py - an agent that refuses to start prints a one-line reason and the command that fixes it.
 import json
 import os
 import shutil
@@ -11,13 +11,13 @@ import processes
 import story
 
 
-class Starting(story.Story):
+class StartupErrors(story.FleetCase):
     def setUp(self):
         self.node = self.fleet.node("one")
         self.node.init()
 
     def refusal(self, *arguments, status=fleet.FAILED):
-        """The one line a command that must fail says."""
+        """Runs a command that must fail and returns its one-line error."""
         answer = self.node.run(*arguments, status=status)
         lines = answer.stderr.splitlines()
         self.assertEqual(len(lines), 1, answer.stderr)
@@ -30,15 +30,15 @@ class Starting(story.Story):
 
     def test_two_agents_do_not_share_a_directory(self):
         self.node.start()
-        said = self.refusal(*self.listening())
-        self.assertIn(self.node.directory, said)
-        self.assertIn(str(self.node.runner), said)
-        self.node.status()  # the first one did not notice
+        output = self.refusal(*self.listening())
+        self.assertIn(self.node.directory, output)
+        self.assertIn(str(self.node.runner), output)
+        self.node.status()  # the first agent is unaffected
 
     def test_a_port_that_is_taken_is_named(self):
         for kind in (socket.SOCK_STREAM, socket.SOCK_DGRAM):
             with socket.socket(socket.AF_INET, kind) as other:
-                if kind == socket.SOCK_STREAM:  # what an earlier story left in TIME_WAIT does not count
+                if kind == socket.SOCK_STREAM:  # ignore TIME_WAIT sockets left by an earlier test
                     other.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
                 other.bind((self.node.address, network.PORT))
                 if kind == socket.SOCK_STREAM:
@@ -52,13 +52,13 @@ class Starting(story.Story):
             folder = os.path.join(self.node.directory, path)
             before = os.stat(folder).st_mode & 0o7777
             os.chmod(folder, mode)
-            said = self.refusal(*self.listening())
-            self.assertIn("chmod", said)
+            output = self.refusal(*self.listening())
+            self.assertIn("chmod", output)
             os.chmod(folder, before)
         self.node.start()
 
-    @unittest.skipUnless(os.geteuid() == 0, "only root can give files away")
-    def test_a_directory_of_somebody_else_is_refused(self):
+    @unittest.skipUnless(os.geteuid() == 0, "chown requires root")
+    def test_directory_owned_by_another_user_is_refused(self):
         for path in ("", "runner"):
             folder = os.path.join(self.node.directory, path)
             os.chown(folder, 65534, 65534)
@@ -72,14 +72,14 @@ class Starting(story.Story):
         os.symlink(folder + ".away", folder)
         self.refusal(*self.listening())
 
-    def test_no_agent_starts_where_none_lives(self):
+    def test_agent_refuses_an_uninitialized_directory(self):
         answer = self.fleet.node("nowhere").run(*self.listening(), status=None)
         self.assertIn(answer.returncode, (fleet.FAILED, fleet.NO_AGENT))
         self.assertIn("katydid init", answer.stderr)
 
     def test_a_second_fleet_is_not_made_over_the_first(self):
-        said = self.refusal("init", "--name", "again")
-        self.assertIn(self.node.directory, said)
+        output = self.refusal("init", "--name", "again")
+        self.assertIn(self.node.directory, output)
         self.node.start()
         self.assertEqual(self.node.ask("members")["items"][0]["name"], "one")
 
@@ -87,39 +87,39 @@ class Starting(story.Story):
         self.node.start()
         key = os.path.join(self.fleet.keys, "operator.key")
         os.chmod(key, 0o644)
-        said = self.refusal("add", "x", "--every", "1h", *fleet.USER, "--", "true")
-        self.assertIn("chmod", said)
+        output = self.refusal("add", "x", "--every", "1h", *fleet.USER, "--", "true")
+        self.assertIn("chmod", output)
         os.chmod(key, 0o600)
         self.node.add("x", "--every", "1h", "--", "true")
 
-    def test_without_keys_it_says_where_to_run_it(self):
+    def test_missing_keys_error_says_where_to_run_the_command(self):
         self.node.start()
         shutil.move(self.fleet.keys, self.fleet.keys + ".away")
-        said = self.refusal("add", "x", "--every", "1h", *fleet.USER, "--", "true")
-        self.assertIn("--operator", said)
+        output = self.refusal("add", "x", "--every", "1h", *fleet.USER, "--", "true")
+        self.assertIn("--operator", output)
         shutil.move(self.fleet.keys + ".away", self.fleet.keys)
 
-    def test_a_directory_without_a_node_says_what_to_type(self):
+    def test_uninitialized_directory_error_suggests_a_command(self):
         os.remove(os.path.join(self.node.directory, "runner", "pin"))
-        said = self.refusal(*self.listening())
+        output = self.refusal(*self.listening())
         for words in ("no node is set up here", "katydid init", "katydid join"):
-            self.assertIn(words, said)
+            self.assertIn(words, output)
 
-    def test_who_leaves_unheard_is_told_so(self):
+    def test_leave_warns_when_no_peer_acknowledges(self):
         self.node.start()
         two = self.fleet.join("two", self.node)
         self.node.kill()
         two.run("add", "lost", "--every", "1h", *fleet.USER, "--", "true")
-        said = two.run("leave").stderr
-        self.assertIn("may have reached nobody", said)
-        self.assertIn("katydid expel two", said)
+        output = two.run("leave").stderr
+        self.assertIn("may not have reached any peer", output)
+        self.assertIn("katydid expel two", output)
 
     def test_a_node_that_left_is_not_started_again(self):
         self.node.start()
         two = self.fleet.join("two", self.node)
         two.run("leave")
         fleet.wait_until(lambda: {row["name"]: row["state"] for row in self.node.ask("members")["items"]}["two"] == "left",
-                         20, "the others know it")
+                         20, "the other nodes are up to date")
         for again in (("agent", "--listen", f"{two.address}:{network.PORT}"), ("init",), ("leave",)):
             self.assertIn("--erase", two.run(*again, status=fleet.FAILED).stderr)
         self.assertTrue(two.ask("leave", "--erase")["erased"])

@@ -1,4 +1,4 @@
-# test_restart.py - another program takes the agent's place, and what runs does not notice.
+# test_restart.py - hot upgrade: a new binary replaces the agent without disturbing running jobs.
 import os
 import pathlib
 import shutil
@@ -12,7 +12,7 @@ import network
 import processes
 import story
 
-# A restart on a machine that is very busy may take longer than a start may be late.
+# On a heavily loaded host, a restart can take longer than the allowed start delay.
 CATCH_UP = "none" if os.environ.get("KATYDID_FULL") == "1" else "all:1h"
 
 
@@ -23,7 +23,7 @@ def lines_of(path):
         return file.read().split()
 
 
-class Restart(story.Story):
+class Restart(story.FleetCase):
     def setUp(self):
         self.one = self.fleet.first_node()
         self.gate = self.fleet.path("gate")
@@ -34,7 +34,7 @@ class Restart(story.Story):
             pass
 
     def begin(self, name, shell, *options):
-        """A run of a new job on the first node, under way. Returns the file to which each start adds its pid."""
+        """Starts a run of a new job on the first node. Returns the file to which each start appends its pid."""
         mark = self.fleet.path(f"{name}.starts")
         self.one.add(name, "--every", "30d", "--node", "one", *options, "--shell", f"echo $$ >> {mark}; {shell}")
         self.one.run("run", name)
@@ -51,7 +51,7 @@ class Restart(story.Story):
         return subprocess.run([program, "--dir", self.one.directory, "restart"], capture_output=True, text=True,
                               env=self.fleet.environment, check=False, timeout=120)
 
-    def test_there_and_back_nothing_is_missed_lost_doubled_or_begun_again(self):
+    def test_upgrade_and_downgrade_miss_and_duplicate_nothing(self):
         two = self.fleet.join("two", self.one)
         ticks, other = self.fleet.path("ticks"), self.copy_program()
         self.one.add("tick", "--every", "1s", "--node", "one", "--busy", "allow",
@@ -65,7 +65,7 @@ class Restart(story.Story):
             self.assertEqual("service install" in answer.stderr, program == other)
             for pid in (self.one.runner, *filter(None, [self.one.find_warden()])):
                 self.assertEqual(processes.executable_of(pid), os.path.realpath(program))
-            fleet.wait_until(lambda: len(lines_of(ticks)) > before, 30, "the schedule goes on")
+            fleet.wait_until(lambda: len(lines_of(ticks)) > before, 30, "scheduled runs continue")
         self.open_gate()
         self.assertEqual([(row["outcome"], row["exit_code"], row["attempt"]) for row in self.ended("count")], [("ok", 7, 1)])
         self.assertEqual(len(lines_of(mark)), 1)
@@ -79,11 +79,11 @@ class Restart(story.Story):
         self.assertEqual(set(history.outcomes(rows)) - {"open"}, {"ok"})
         self.assertEqual(len(set(lines_of(ticks))), len(lines_of(ticks)))
 
-    def test_other_options_are_taken_below_a_running_job(self):
+    def test_new_options_are_applied_while_a_job_runs(self):
         mark = self.begin("slow", self.until_gate)
         self.one.run("restart", "--", "--listen", f"{self.one.listen}:{network.PORT}", "--slots", "3")
         for wrong in ("--slots", "many"), ("--dir", "/"), ("--help",), ("now",):
-            self.assertIn("keeps the options", self.one.run("restart", "--", *wrong, status=fleet.USAGE).stderr)
+            self.assertIn("keeps its current options", self.one.run("restart", "--", *wrong, status=fleet.USAGE).stderr)
         self.one.run("restart")
         self.assertIn("slots 1/3", self.one.run("queue").stdout)
         self.open_gate()
@@ -101,9 +101,9 @@ class Restart(story.Story):
         self.begin("later", "ls /proc/$$/fd")
         self.ended("later")
         self.assertEqual(self.one.run("logs", "later").stdout.split(), ["0", "1", "2"])
-        self.assertIn("already runs", self.one.run("agent", status=fleet.FAILED).stderr)
+        self.assertIn("already running", self.one.run("agent", status=fleet.FAILED).stderr)
         self.assertTrue(processes.is_running(int(lines_of(doomed)[0])))
-        self.one.kill_runner()  # waits for the end of all
+        self.one.kill_runner()  # also waits for all descendants to exit
 
     def watchers(self):
         return [pid for pid in processes.children_of(self.one.runner) if "watch-process" in processes.command_of(pid)
@@ -116,19 +116,19 @@ class Restart(story.Story):
             pathlib.Path(folder, name).touch()
         self.one.add("ingest", "--file", folder, "--quiet-for", "1s", "--spread", "all",
                      "--shell", f"echo $KATYDID_FILE >> {seen}")
-        former, = fleet.wait_until(self.watchers, 30, "it is watched")
+        former, = fleet.wait_until(self.watchers, 30, "the path is watched")
         pathlib.Path(folder, "a").touch()
-        processes.send(former, signal.SIGSTOP)  # so that what follows is seen by its successor alone
+        processes.send(former, signal.SIGSTOP)  # ensure that only the new watcher sees the next change
         other = self.copy_program()
         self.restart_as(other)
         pathlib.Path(folder, "b").touch()
         os.unlink(f"{folder}/gone")
         fleet.wait_until(lambda: len([pid for pid in processes.children_of(self.one.runner)
-                                      if "watch-process" in processes.command_of(pid)]) == 2, 30, "it has a successor")
+                                      if "watch-process" in processes.command_of(pid)]) == 2, 30, "a new watcher is running")
         processes.send(former, signal.SIGCONT)
-        fleet.wait_until(lambda: len(lines_of(seen)) >= 3, 30, "all changes are told")
+        fleet.wait_until(lambda: len(lines_of(seen)) >= 3, 30, "all changes are reported")
         self.assertEqual(sorted(lines_of(seen)), [f"{folder}/{name}" for name in ("a", "b", "gone")])
-        fleet.wait_until(lambda: [processes.executable_of(pid) for pid in self.watchers()] == [other], 30, "the former has ended")
+        fleet.wait_until(lambda: [processes.executable_of(pid) for pid in self.watchers()] == [other], 30, "the old watcher has exited")
 
     def test_logs_are_followed_through_a_restart(self):
         self.begin("talk", f"echo before; {self.until_gate}; echo after")
@@ -140,8 +140,8 @@ class Restart(story.Story):
             self.open_gate()
             self.assertEqual((first, following.stdout.read(), following.wait()), ("before\n", "after\n", fleet.DONE))
 
-    def test_a_channel_runs_the_agents_program_and_not_what_lies_where_that_was(self):
-        if os.geteuid() == 0:  # as in a container; a job of another user then closes the runner's /proc to all
+    def test_channel_runs_the_agents_binary_even_if_its_path_was_replaced(self):
+        if os.geteuid() == 0:  # mimic a container, where a job of another user makes the runner's /proc unreadable
             self.one.stop()
             self.one.prefix = [*self.one.prefix, "setpriv", "--bounding-set=-sys_ptrace"]
             self.one.start()
@@ -154,13 +154,13 @@ class Restart(story.Story):
         os.symlink(shutil.which("false"), other)
         self.assertIn("exit 0", self.one.run("notify", "add", "hook", f"exec:{shutil.which('true')}").stdout)
 
-    def test_a_program_that_does_not_start_costs_nothing(self):
+    def test_failed_upgrade_leaves_agent_running(self):
         mark = self.begin("slow", self.until_gate)
         broken = self.fleet.path("broken")
         with open(broken, "wb") as file:
             file.write(b"no program")
         os.chmod(broken, 0o755)
-        for form, program, why in (("1", broken, b"does not start"), ("999", fleet.BINARY, b"form 999")):
+        for form, program, why in (("1", broken, b"cannot execute"), ("999", fleet.BINARY, b"format 999")):
             with socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET) as call:
                 call.connect(f"{self.one.directory}/runner/restart")
                 call.recv(65536)
@@ -169,17 +169,17 @@ class Restart(story.Story):
         self.open_gate()
         self.assertEqual((self.ended("slow")[0]["outcome"], len(lines_of(mark))), ("ok", 1))
 
-    def test_versions_that_cannot_follow_each_other_say_so(self):
-        """The test calls as an agent of other years would."""
+    def test_incompatible_versions_are_reported(self):
+        """Pose as an agent of an incompatible version."""
         path = f"{self.one.directory}/runner/restart"
         os.unlink(path)
-        self.assertRegex(self.one.run("restart", status=fleet.FAILED).stderr, r"^.*cannot hand its jobs over.*\n$")
+        self.assertRegex(self.one.run("restart", status=fleet.FAILED).stderr, r"^.*cannot hand over its running jobs.*\n$")
         with socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET) as listener:
             listener.bind(path)
             listener.listen()
-            for offer, why in (("998 999 1 9.0  katydid agent", "too far apart"),
+            for offer, why in (("998 999 1 9.0  katydid agent", "differ too much"),
                                ("1 999 999 9.0 more  katydid agent", "cannot read"),
-                               ("1 999 5 9.0 more  katydid agent --warp", "does not take it")):
+                               ("1 999 5 9.0 more  katydid agent --warp", "does not accept")):
                 asking = subprocess.Popen(self.one.command("restart"), stderr=subprocess.PIPE, text=True,
                                           env=self.fleet.environment)
                 with listener.accept()[0] as call:
@@ -192,13 +192,13 @@ class Restart(story.Story):
         self.begin("slow", self.until_gate)
         os.killpg(self.one.runner, signal.SIGHUP)
         processes.send(self.one.runner, signal.SIGUSR1)
-        fleet.wait_until(lambda: "stopping when no job runs" in self.one.log_text(), 30, "it says what it waits for")
-        self.assertIn("SIGHUP: the agent goes on", self.one.log_text())
-        self.assertIn("it is being stopped", self.one.run("restart", status=fleet.FAILED).stderr)
+        fleet.wait_until(lambda: "stopping once no job is running" in self.one.log_text(), 30, "the agent logs what it is waiting for")
+        self.assertIn("ignoring SIGHUP", self.one.log_text())
+        self.assertIn("the agent is stopping", self.one.run("restart", status=fleet.FAILED).stderr)
         self.one.add("short", "--every", "30d", "--", "true")
         self.one.run("run", "short", "--wait")
         self.open_gate()
-        fleet.wait_until(lambda: self.one.agent.poll() == 0, 30, "it stops")
+        fleet.wait_until(lambda: self.one.agent.poll() == 0, 30, "the agent stops")
         self.one.start()
         self.assertEqual([(row["outcome"], row["attempt"]) for row in self.ended("slow")], [("ok", 1)])
 

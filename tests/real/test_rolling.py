@@ -1,4 +1,4 @@
-# test_rolling.py - node after node: in order and with waits, stopped by a failure, resumed, and past its owner's death.
+# test_rolling.py - rolling runs: node order, delays, stopping on failure, resuming, and surviving the owner's death.
 import os
 
 import fleet
@@ -9,7 +9,7 @@ import trio
 LATER = ("--at", "in 5h")
 
 
-class Rolling(trio.Story):
+class Rolling(trio.ThreeNodeCase):
     def test_rollouts(self):
         self.node = self.nodes[0]
         self.check_order_and_wait()
@@ -42,13 +42,13 @@ class Rolling(trio.Story):
         self.assertEqual((second, sorted((first, second, third))), (again, list(trio.NAMES)))
 
     def check_owner_killed(self):
-        """Nodes go by their names: the owner has had its turn, and the second holds the rollout up."""
+        """Nodes run in name order, so the owner has finished and the second node is blocking the rollout."""
         mark, gate = self.mark("goes"), self.fleet.path("gate")
         owner, second, _ = self.nodes
         job = self.add_owned_by(owner, "goes", *LATER, "--rolling", "1", "--shell",
                                 f"{mark.line}; until test $KATYDID_NODE = {owner.name} -o -e {gate}; do sleep 0.1; done")
         owner.run("run", job)
-        fleet.wait_until(lambda: len(mark.starts()) == 2, 30, "it is under way")
+        fleet.wait_until(lambda: len(mark.starts()) == 2, 30, "the rollout has started")
         owner.kill()
         os.mkdir(gate)
         self.whole(second, job, "ok")

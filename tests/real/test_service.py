@@ -1,6 +1,6 @@
-# test_service.py - `service install` and `remove` on a copy of this machine that nobody else sees.
+# test_service.py - `service install` and `service remove` on a private copy of this host's file system.
 #
-# No service manager runs there, as in an image that is being made. Machines that boot: tools/check-services.
+# No service manager runs there, as when building an image. tools/check-services tests systems that boot.
 import os
 import shutil
 import subprocess
@@ -26,7 +26,7 @@ UNIT = "/etc/systemd/system/katydid.service"
 
 
 @unittest.skipUnless(os.geteuid() == 0 and shutil.which("systemctl"), "needs root and systemctl")
-class Service(story.Story):
+class Service(story.FleetCase):
     def setUp(self):
         layers = self.fleet.path("layers")
         os.mkdir(layers)
@@ -35,9 +35,9 @@ class Service(story.Story):
                                      preexec_fn=processes.die_with_the_test)
         self.addCleanup(self.copy.communicate)
         self.addCleanup(self.copy.kill)
-        said = self.copy.stdout.readline()
-        if said != "ready\n":
-            self.skipTest(f"no overlays in a mount namespace here: {said}")
+        output = self.copy.stdout.readline()
+        if output != "ready\n":
+            self.skipTest(f"no overlays in a mount namespace here: {output}")
         self.node = self.fleet.node("one")
         self.node.prefix = ["nsenter", "--mount", "--target", str(self.copy.pid)]
         self.node.directory = DIRECTORY
@@ -48,29 +48,29 @@ class Service(story.Story):
 
     def refusal(self, *arguments, directory=DIRECTORY):
         self.node.directory = directory
-        said = self.node.run(*arguments, status=fleet.FAILED).stderr
+        output = self.node.run(*arguments, status=fleet.FAILED).stderr
         self.node.directory = DIRECTORY
-        self.assertEqual(said.count("\n"), 1, said)
-        return said
+        self.assertEqual(output.count("\n"), 1, output)
+        return output
 
     def test_install_syncs_files_and_directories(self):
         self.node.init()
         durable = self.node.renames("service", "install", "systemd")
         self.assertEqual((durable["/usr/local/bin/katydid"], durable[UNIT]), (True, True))
 
-    def test_install_makes_user_program_and_unit_and_remove_takes_the_unit_back(self):
+    def test_install_creates_user_binary_and_unit_and_remove_deletes_unit(self):
         self.node.init()
-        self.assertIn("made the system user katydid", self.node.run("service", "install", "systemd").stdout)
+        self.assertIn("created the system user katydid", self.node.run("service", "install", "systemd").stdout)
         self.assertEqual(self.shell("stat -c %U /var/lib/katydid/net /var/lib/katydid/net/* | sort -u"), "katydid")
         self.assertEqual(self.shell(f"cmp {fleet.BINARY} /usr/local/bin/katydid && systemctl is-enabled katydid"), "enabled")
         shown = self.node.run("service", "show", "systemd").stdout
         self.assertEqual(self.shell(f"cat {UNIT}"), shown.replace("/usr/bin/", "/usr/local/bin/").strip())
-        self.assertEqual(self.node.run("service", "install", "systemd").stdout, "the service katydid starts with the machine\n")
+        self.assertEqual(self.node.run("service", "install", "systemd").stdout, "the katydid service starts at boot\n")
         for mishap in "chown 65534", "chmod 777", "chmod 700", f"ln -sf {fleet.BINARY}":
             self.shell(f"{mishap} /usr/local/bin/katydid; echo mine > /var/other; ln -s /var/other /usr/local/bin/katydid.new")
             self.node.run("service", "install", "systemd")
             self.assertEqual(self.shell("stat -c '%U %A' /usr/local/bin/katydid; head -c 9 /var/other"), "root -rwxr-xr-x\nmine", mishap)
-        self.assertIn("for another node", self.refusal("service", "install", "systemd", directory="/var/lib/katy"))
+        self.assertIn("belongs to a node other than", self.refusal("service", "install", "systemd", directory="/var/lib/katy"))
 
         self.node.start()
         self.assertEqual(self.shell(f"stat -c %U /proc/{processes.children_of(self.node.runner)[0]}/task"), "katydid")
@@ -78,25 +78,25 @@ class Service(story.Story):
         self.node.stop()
 
         self.shell("mkdir -p /run/systemd/system")
-        self.assertIn("`systemctl start katydid.service` starts it", self.node.run("jobs", status=fleet.NO_AGENT).stderr)
+        self.assertIn("start it with `systemctl start katydid.service`", self.node.run("jobs", status=fleet.NO_AGENT).stderr)
         self.shell("rm -r /run/systemd")
-        self.assertIn("so does the node", self.node.run("service", "remove", "systemd").stdout)
+        self.assertIn("also remains", self.node.run("service", "remove", "systemd").stdout)
         self.assertEqual(self.shell("find /etc -name '*katydid*'; ls /var/lib/katydid/runner/pin"), "/var/lib/katydid/runner/pin")
 
-    def test_where_no_service_can_be_had_nothing_is_made(self):
-        self.assertIn("none of systemd, OpenRC and procd", self.refusal("init", "--service"))
-        self.assertIn("cannot stand in the file", self.refusal("service", "install", "systemd", directory="/var/a b"))
+    def test_install_creates_nothing_on_unsupported_system(self):
+        self.assertIn("no systemd, OpenRC or procd", self.refusal("init", "--service"))
+        self.assertIn("cannot be used in a service file", self.refusal("service", "install", "systemd", directory="/var/a b"))
         self.shell(f"mkdir -p /run/systemd/system; echo '[Unit]' > {UNIT}")
         for command in (("init", "--service"), ("service", "install"), ("service", "remove")):
-            self.assertIn("was not made by katydid", self.refusal(*command))
+            self.assertIn("was not created by katydid", self.refusal(*command))
         self.assertEqual(self.shell(f"cat {UNIT}; ls -d /var/lib/katydid /usr/local/bin/katydid; id katydid"), "[Unit]")
         program = shutil.copy(fleet.BINARY, self.fleet.folder)
         self.assertIn("with sudo", self.shell(f"setpriv --reuid 65534 {program} init --service 2>&1"))
 
 
-class Scripts(story.Story):
-    def test_that_for_procd_restarts_below_a_running_job_and_waits_at_a_stop(self):
-        """Debian has no procd. Like it, this stop only sends a signal."""
+class Scripts(story.FleetCase):
+    def test_procd_script_restarts_during_a_job_and_waits_on_stop(self):
+        """Debian has no procd, so emulate its stop action, which only sends a signal."""
         node, begun, ended = self.fleet.first_node(), self.fleet.path("begun"), self.fleet.path("ended")
         script = node.run("service", "show", "procd").stdout.replace("/usr/bin/katydid", fleet.BINARY) + f"""
             procd_open_instance() {{ :; }}; procd_close_instance() {{ :; }}; procd_set_param() {{ echo "$@"; }}
@@ -109,13 +109,13 @@ class Scripts(story.Story):
                                   env=self.fleet.environment).stdout
         node.add("slow", "--every", "30d", "--shell", f"trap 'sleep 0.3; touch {ended}; exit' TERM; touch {begun}; sleep 600 & wait")
         node.run("run", "slow")
-        fleet.wait_until(lambda: os.path.exists(begun), 30, "it runs")
-        self.assertIn(f"1 run goes on\ncommand {fleet.BINARY} agent --dir {node.directory} --listen", call("restart"))
+        fleet.wait_until(lambda: os.path.exists(begun), 30, "the job runs")
+        self.assertIn(f"1 run continues\ncommand {fleet.BINARY} agent --dir {node.directory} --listen", call("restart"))
         self.assertEqual(call("KATYDID_OPTIONS=--wrong; ! restart && running"), "")
         call(f"stop; test -e {ended}")
         self.assertRegex(call("restart"), "^command ")
 
-    def test_the_shell_reads_them(self):
+    def test_init_scripts_are_valid_shell(self):
         for manager, directory in (("openrc", "/var/lib/katydid"), ("procd", "/etc/katydid/node")):
             script = subprocess.run([fleet.BINARY, "service", "show", manager], capture_output=True, text=True, check=True).stdout
             subprocess.run(["sh", "-n"], input=script, text=True, check=True)

@@ -1,6 +1,6 @@
-# test_silent_disk.py - a disk that does not fail but hangs, as flash cards do that die: nothing comes back from it.
+# test_silent_disk.py - a disk that hangs instead of returning errors, as failing flash cards do.
 #
-# The file system of one machine is frozen: whoever writes to it waits in the kernel and cannot be killed.
+# One node's file system is frozen, so any process that writes to it blocks in the kernel and cannot be killed.
 import os
 import subprocess
 import unittest
@@ -16,7 +16,7 @@ def run(*words):
     return subprocess.run(words, check=True, capture_output=True, text=True).stdout
 
 
-class SilentDisk(trio.Story):
+class HungDisk(trio.ThreeNodeCase):
     def setUp(self):
         self.image, self.folder = self.fleet.path("disk"), self.fleet.path("mounted")
         os.mkdir(self.folder)
@@ -32,18 +32,18 @@ class SilentDisk(trio.Story):
         self.fleet.node("bert").directory = os.path.join(self.folder, "bert")
         super().setUp()
 
-    def test_its_jobs_are_taken_over_and_it_comes_back(self):
+    def test_jobs_fail_over_and_node_recovers(self):
         anna, bert, cleo = self.nodes
         mark = self.mark("mark")
         self.add_owned_by(bert, "tick", "--every", "2s", "--shell", mark.line)
         fleet.wait_until(mark.starts, 60, "the job runs")
         self.addCleanup(self.thaw)
         run("fsfreeze", "--freeze", self.folder)
-        fleet.wait_until(lambda: mark.starts()[-1][2] != "bert", 180, "another machine runs it")
-        fleet.wait_until(lambda: "node bert has been offline" in "".join(anna.status()["problems"]), 60, "anna says so")
+        fleet.wait_until(lambda: mark.starts()[-1][2] != "bert", 180, "another node runs the job")
+        fleet.wait_until(lambda: "node bert has been offline" in "".join(anna.status()["problems"]), 60, "anna reports the problem")
         self.thaw()
         fleet.wait_until(lambda: all(trio.alive_count(node) == 3 for node in (anna, bert, cleo)), 120, "bert is back")
-        fleet.wait_until(lambda: not bert.status()["problems"], 120, "all is well there")
+        fleet.wait_until(lambda: not bert.status()["problems"], 120, "the node reports no problems")
         runs = [run for _, run, _, _ in mark.starts()]
         self.assertEqual(len(runs), len(set(runs)), "no run was started twice")
 

@@ -1,4 +1,4 @@
-# test_slow_reader.py - who reads a long answer slowly gets all of it, and nobody else waits.
+# test_slow_reader.py - a client that reads a long response slowly receives all of it and does not block other clients.
 import signal
 import subprocess
 import time
@@ -11,12 +11,12 @@ import trio
 MIB = 1 << 20
 
 
-class SlowReader(story.Story):
+class SlowReader(story.FleetCase):
     def setUp(self):
         self.node = self.fleet.first_node()
 
     def read_slowly(self, *arguments):
-        """What the command prints when nobody reads for a while; the agent answers others meanwhile."""
+        """Returns a command's output after leaving it unread for a while. Checks that the agent stays responsive."""
         reader = subprocess.Popen(self.node.command(*arguments), stdout=subprocess.PIPE, stderr=subprocess.PIPE,
                                   env=self.fleet.environment)
         for _ in range(fleet.count(6, 20)):
@@ -42,40 +42,40 @@ class SlowReader(story.Story):
         self.report("memory taken by a reader who pauses", grown // 1024, "KiB", f"a log of {len(out) // MIB} MiB")
 
 
-class SlowPeer(trio.Story):
-    def test_a_link_that_is_full_is_made_again_and_nothing_is_missing(self):
-        owner, keeper, _ = self.nodes
+class SlowPeer(trio.ThreeNodeCase):
+    def test_congested_link_reconnects_without_data_loss(self):
+        owner, replica, _ = self.nodes
         lines = 300000
         job = self.add_owned_by(owner, "talk", "--every", "30d", "--output-limit", "32M", "--shell",
                                 f"seq 100000000 {100000000 + lines - 1} | sed 's/$/ and so on and on and on and on/'")
-        stopped = keeper.network_process()
+        stopped = replica.network_process()
         processes.send(stopped, signal.SIGSTOP)
         try:
             owner.run("run", job, "--wait", timeout=300, status=None)
             time.sleep(1)
         finally:
             processes.send(stopped, signal.SIGCONT)
-        # Where it was silent for too long, its runner has ended it, and it is just coming back.
+        # If the network process was unresponsive for too long, the runner has killed it and it is restarting.
         fleet.wait_until(lambda: owner.run("logs", job, status=None, timeout=300).returncode == fleet.DONE, 60,
-                         "nobody is missing")
+                         "all nodes respond")
         expected = owner.run("logs", job, timeout=300).stdout
         self.assertEqual(len(expected.splitlines()), lines)
 
         for _ in range(5):
-            if self.told_alone(keeper, job) == expected:
+            if self.query_isolated(replica, job) == expected:
                 return
-        self.fail("the keeper lacks some of the log")
+        self.fail("the replica is missing part of the log")
 
-    def told_alone(self, node, job):
-        """What it tells of the log without the others."""
+    def query_isolated(self, node, job):
+        """Returns what the node reports about the job's log while the other nodes are unavailable."""
         time.sleep(10)
         for other in self.others(node):
             other.kill()
-        fleet.wait_until(lambda: trio.alive_count(node) == 1, 60, "it is alone")
-        told = node.run("logs", job, status=None, timeout=300).stdout
+        fleet.wait_until(lambda: trio.alive_count(node) == 1, 60, "the node is isolated")
+        reported = node.run("logs", job, status=None, timeout=300).stdout
         for other in self.others(node):
             other.start()
-        return told
+        return reported
 
 
 if __name__ == "__main__":

@@ -1,4 +1,4 @@
-# test_storm.py - events as fast as they can be told, and boots of a machine, with a real agent.
+# test_storm.py - event floods and boot triggers with a real agent.
 import os
 import subprocess
 import threading
@@ -11,7 +11,7 @@ import story
 
 STORM_COUNT = 10000
 CLIENT_COUNT = 16
-TAKEN_MAX = 2048  # crdt/event_set.h: of one signer that have not expired
+ACCEPTED_MAX = 2048  # limit on unexpired events per signer (crdt/event_set.h)
 PER_HOUR = 60     # node/core/cause/event_fate.h
 BOOT_ID = "/proc/sys/kernel/random/boot_id"
 
@@ -34,15 +34,15 @@ def cpu_s(pid):
     return (int(numbers[11]) + int(numbers[12])) / os.sysconf("SC_CLK_TCK")
 
 
-def rests(pid):
-    """Does it compute for less than half of a second?"""
+def is_idle(pid):
+    """Returns whether the process is mostly idle, using less than half of a CPU."""
     before_s, begun = cpu_s(pid), time.monotonic()
     time.sleep(1)
     return cpu_s(pid) - before_s < 0.5 * (time.monotonic() - begun)
 
 
-class Storm(story.Story):
-    def test_a_storm_of_events_is_bounded_work_and_said_once(self):
+class Storm(story.FleetCase):
+    def test_event_flood_causes_bounded_work_and_one_warning(self):
         node = self.fleet.first_node()
         node.add("roll", "--event", "storm", "--event-from", "nodes", "--busy", "allow", "--", "true")
         node.add("calm", "--every", "2s", "--", "true")
@@ -51,41 +51,41 @@ class Storm(story.Story):
             emitter.start()
         asked = 0
         while any(emitter.is_alive() for emitter in emitters):
-            node.status()  # it answers, however busy it is
+            node.status()  # the agent must respond even under load
             asked += 1
         self.assertGreater(asked, 0)
         answers = [answer for emitter in emitters for answer in emitter.answers]
         self.assertEqual(len(answers), STORM_COUNT)
         taken = sum(status == fleet.DONE for status, _ in answers)
         refusals = {text for status, text in answers if status != fleet.DONE}
-        self.assertEqual(taken, TAKEN_MAX, refusals)
+        self.assertEqual(taken, ACCEPTED_MAX, refusals)
         self.assertEqual(len(refusals), 1, refusals)
         problem = lambda: next(row["problem"] for row in node.ask("jobs") if row["name"] == "roll") or ""
         fleet.wait_until(lambda: f"more than {PER_HOUR} storm events an hour" in problem(), 30, "the cap is shown")
-        fleet.wait_until(lambda: len(node.ended("roll", "ok")) == PER_HOUR, 60, "as many as may have run")
+        fleet.wait_until(lambda: len(node.ended("roll", "ok")) == PER_HOUR, 60, "the maximum number of runs has finished")
         self.assertIn("more than 60 storm events", node.run("status", status=None).stdout)
         self.assertIn("more than 60 storm events", node.run("why", "roll", status=None).stdout)
         ended = len(node.ended("calm", "ok"))
-        fleet.wait_until(lambda: len(node.ended("calm", "ok")) > ended, 60, "other jobs go on")
-        fleet.wait_until(lambda: rests(node.network_process()), 60, "it rests")
+        fleet.wait_until(lambda: len(node.ended("calm", "ok")) > ended, 60, "other jobs keep running")
+        fleet.wait_until(lambda: is_idle(node.network_process()), 60, "the agent is idle")
         self.assertEqual(len(node.ended("roll")), PER_HOUR)
         lines = node.log_text().splitlines()
         self.assertEqual(len([line for line in lines if "more than 60 storm events" in line]), 1)
-        self.assertLessEqual(len([line for line in lines if "events have not expired" in line]), 2)
+        self.assertLessEqual(len([line for line in lines if "too many unexpired events" in line]), 2)
         self.assertLess(len(lines), 30)
 
 
-def can_pretend_boots():
+def can_fake_boot_id():
     if os.geteuid() != 0:
         return False
-    told = subprocess.run(["unshare", "-m", "mount", "--bind", "/dev/null", BOOT_ID], capture_output=True, check=False)
-    return told.returncode == 0
+    reported = subprocess.run(["unshare", "-m", "mount", "--bind", "/dev/null", BOOT_ID], capture_output=True, check=False)
+    return reported.returncode == 0
 
 
-@unittest.skipUnless(can_pretend_boots(), "needs root and mount namespaces, to show the agent another boot id")
-class Boots(story.Story):
+@unittest.skipUnless(can_fake_boot_id(), "needs root and mount namespaces, to show the agent another boot id")
+class Boots(story.FleetCase):
     def boot(self, number):
-        """Starts the agent as after the boot with this number: it reads another boot id, and nothing else differs."""
+        """Starts the agent with a fake boot id derived from `number`, to simulate a reboot."""
         path = self.fleet.path(f"boot-{number}")
         with open(path, "w", encoding="ascii") as file:
             file.write(f"00000000-0000-4000-8000-{number:012}\n")
@@ -95,7 +95,7 @@ class Boots(story.Story):
         self.node.prefix = plain
         self.node.wait_ready()
 
-    def told(self):
+    def reported(self):
         rows = sorted(self.node.ended("hello"), key=lambda row: row["started"])
         return [self.node.run("logs", row["run"], "--raw").stdout.strip() for row in rows]
 
@@ -103,24 +103,24 @@ class Boots(story.Story):
         self.node = self.fleet.first_node()
         self.node.add("hello", "--boot", "--spread", "all", "--shell", "echo $KATYDID_CAUSE $KATYDID_BOOT")
         self.node.stop()
-        told = []
+        reported = []
         for number in (1, 2):
             self.boot(number)
-            told.append(f"boot 000000000000400080{number:014}")
-            fleet.wait_until(lambda: len(self.told()) >= number, 30, f"it ran for boot {number}")
+            reported.append(f"boot 000000000000400080{number:014}")
+            fleet.wait_until(lambda: len(self.reported()) >= number, 30, f"the job ran for boot {number}")
             for end in (self.node.stop, self.node.kill, self.node.kill_runner):
                 end()
                 self.boot(number)
-                fleet.wait_until(lambda: self.node.status()["up_ms"] > 3000, 30, "it would have run by now")
-                self.assertEqual(self.told(), told)
+                fleet.wait_until(lambda: self.node.status()["up_ms"] > 3000, 30, "enough time for a run has passed")
+                self.assertEqual(self.reported(), reported)
             self.node.kill_network_process()
             fleet.wait_until(self.node.find_network_process, 30, "another network process")
-            fleet.wait_until(lambda: self.node.status()["up_ms"] > 3000, 30, "it would have run by now")
-            self.assertEqual(self.told(), told)
+            fleet.wait_until(lambda: self.node.status()["up_ms"] > 3000, 30, "enough time for a run has passed")
+            self.assertEqual(self.reported(), reported)
             self.node.stop()
-        self.boot(1)  # a boot id does not come again; who shows an old one gets no second run
-        fleet.wait_until(lambda: self.node.status()["up_ms"] > 3000, 30, "it would have run by now")
-        self.assertEqual(self.told(), told)
+        self.boot(1)  # a repeated boot id must not trigger a second run
+        fleet.wait_until(lambda: self.node.status()["up_ms"] > 3000, 30, "enough time for a run has passed")
+        self.assertEqual(self.reported(), reported)
 
 
 if __name__ == "__main__":

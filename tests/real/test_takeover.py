@@ -1,4 +1,4 @@
-# test_takeover.py - the owner of a job dies: somebody else goes on, nothing is told twice or not at all.
+# test_takeover.py - when a job's owner dies, another node takes over and every due time is reported exactly once.
 import os
 import time
 
@@ -10,8 +10,8 @@ import trio
 GOAL_S = 15
 
 
-class Takeover(trio.Story):
-    def test_the_named_successor_goes_on(self):
+class Takeover(trio.ThreeNodeCase):
+    def test_predicted_successor_takes_over(self):
         watched = self.start_jobs()
         owner = self.owner_of("tick")
         others = self.others(owner)
@@ -20,7 +20,7 @@ class Takeover(trio.Story):
         self.let_run(owner)
         killed_ms = self.kill(owner)
         first = self.wait_first_start(watched, owner, killed_ms)
-        self.assertEqual(first[2], successor.name, "the successor named beforehand")
+        self.assertEqual(first[2], successor.name, "the predicted successor")
         self.check_logs(owner, others)
         self.check_due_times(others[0], watched, killed_ms)
         self.check_return(owner, successor, watched)
@@ -32,7 +32,7 @@ class Takeover(trio.Story):
         return watched
 
     def let_run(self, owner):
-        """Some due times pass; then a long run begins on the owner as well."""
+        """Waits for a few runs, then starts a long run on the owner as well."""
         fleet.wait_until(lambda: len(owner.ended("tick", "ok")) >= 3, 30, "some runs of tick")
         self.talk = self.add_owned_by(owner, "talk", "--every", "30d", "--on-lost", "report",
                                       "--shell", "for i in $(seq 100); do echo line $i; sleep 0.1; done")
@@ -41,7 +41,7 @@ class Takeover(trio.Story):
                          "its output is read while it runs")
 
     def kill(self, owner):
-        """Kills the owner and takes its directory away. Returns when."""
+        """Kills the owner and moves its directory away. Returns the time of the kill."""
         killed_ms = trio.now_ms()
         owner.kill()
         os.rename(owner.directory, owner.directory + ".away")
@@ -50,7 +50,7 @@ class Takeover(trio.Story):
     def wait_first_start(self, watched, owner, killed_ms):
         def first():
             return [start for start in watched.starts() if start[2] != owner.name]
-        start = fleet.wait_until(first, 40, "somebody else starts the job")[0]
+        start = fleet.wait_until(first, 40, "another node starts the job")[0]
         took_s = (self.started_ms(start) - killed_ms) / 1000
         self.report("kill -9 of an owner to the first start by its successor", took_s, "s", f"<= {GOAL_S}")
         self.assertLessEqual(took_s, GOAL_S * fleet.PATIENCE)
@@ -64,13 +64,13 @@ class Takeover(trio.Story):
         return history.ms_of(fleet.wait_until(row, 20, "the start is in the ledger")[0]["started"])
 
     def check_logs(self, owner, others):
-        """What the dead node's runs said, from those who live; nothing of its disk is there."""
+        """Asserts that the surviving nodes serve the output of the dead node's runs without access to its disk."""
         for node in others:
             last = next(row for row in node.runs("tick", status=None)
                         if row["node"] == owner.name and row["outcome"] == "ok")
             self.assertEqual(node.run("logs", last["run"], status=None).stdout, f"hello from {owner.name}\n")
             fleet.wait_until(lambda: node.runs(self.talk, status=None)[0]["outcome"] == "lost", 30,
-                             f"{node.name} tells what became of the run that died")
+                             f"{node.name} reports the outcome of the killed run")
             lines = node.run("logs", self.talk, status=None).stdout.splitlines()
             self.assertEqual(lines[:20], [f"line {i}" for i in range(1, 21)])
             self.assertEqual(lines, [f"line {i}" for i in range(1, len(lines) + 1)])
@@ -88,25 +88,25 @@ class Takeover(trio.Story):
             ran = [start for start in starts if start[0] == due]
             if row["outcome"] == "ok":
                 self.assertTrue(ran, f"{row} did not run")
-            # What the dead node was doing in its last second nobody can know, so it is done again.
+            # Runs within 1 s of the kill have an unknown outcome and may be repeated.
             if due < killed_ms - 1000 or due > killed_ms + 1000:
                 self.assertLessEqual(len(ran), 1, f"{row} ran {len(ran)} times")
 
     def check_return(self, owner, successor, watched):
-        """The node comes back with its disk and gets its job back, without a due time missed or doubled."""
+        """Restarts the node with its disk and asserts that it gets its job back with no missed or duplicate run."""
         os.rename(owner.directory + ".away", owner.directory)
         came_ms = trio.now_ms()
         owner.start()
         begun = time.monotonic()
-        fleet.wait_until(lambda: watched.starts()[-1][2] == owner.name, 60, "it starts its job again")
+        fleet.wait_until(lambda: watched.starts()[-1][2] == owner.name, 60, "the node starts its job again")
         self.report("return of a node to its first start", round(time.monotonic() - begun, 1), "s")
         count = len(watched.starts())
-        fleet.wait_until(lambda: len(watched.starts()) > count + 3, 30, "it goes on")
+        fleet.wait_until(lambda: len(watched.starts()) > count + 3, 30, "the job keeps running")
         for node in self.nodes:
             rows = trio.wait_settled(node, "tick")
             history.check_every_due_time_once(rows, 1000)
             after = [row for due, row in history.due_times(rows) if due > came_ms]
-            self.assertEqual({row["outcome"] for row in after}, {"ok"}, "a move back misses nothing")
+            self.assertEqual({row["outcome"] for row in after}, {"ok"}, "moving the job back must miss no run")
             self.assertEqual(node.runs("tick", "--duplicates"), [])
         starts = [start for start in watched.starts() if start[0] > came_ms]
         self.assertEqual(len(starts), len({due for due, _, _, _ in starts}), "started twice")

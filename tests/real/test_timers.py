@@ -1,5 +1,5 @@
-# test_timers.py - timers of systemd, anacrontabs and CronJobs become jobs that are due when they were and do what they
-# did; what is not carried over is named. tools/check-timers does more of it, beside a running systemd.
+# test_timers.py - imports systemd timers, anacrontabs and Kubernetes CronJobs. The jobs must keep their schedule and
+# behavior, and unsupported settings must be listed. tools/check-timers tests more against a running systemd.
 import datetime
 import os
 import pwd
@@ -17,7 +17,7 @@ YEAR = datetime.date.today().year
 SHOW = "/usr/bin/printf [%%s]"
 
 
-class Imports(story.Story):
+class Imports(story.FleetCase):
 
     def setUp(self):
         self.node = self.fleet.node("one")
@@ -46,20 +46,20 @@ class Systemd(Imports):
 
     @unittest.skipUnless(shutil.which("systemd-analyze"), "systemd-analyze is missing")
     def test_calendar_events_are_due_when_systemd_says(self):
-        chance = random.Random(1)
+        rng = random.Random(1)
         events = [
             "Fri *-*-13 6:00", "Mon *-05~07/1", "*-*~1,3 7..23:30", "02:30", "*:0/15:10 Asia/Kolkata", "quarterly",
             "Sat..Mon", f"{YEAR + 1}-03,09-01 4:00", f"{YEAR + 1}..{YEAR + 2}-*-* 12:00", f"@{int(time.time()) + 86400}",
             "*:*/5", "2001-01-01"
         ]
-        events += [timers.made_up_event(chance) for _ in range(fleet.count(15, 300))]
+        events += [timers.made_up_event(rng) for _ in range(fleet.count(15, 300))]
         self.node.start()
         counts, differences = timers.compare_events(self.node, events, "Europe/Berlin", [int(time.time()) + 3600], 400)
         self.assertEqual(differences, [])
         self.assertGreater(counts["due times"], 4000)
         self.assertGreaterEqual(counts["refused by both"], 2)
 
-    def test_commands_get_what_systemd_gave_them(self):
+    def test_commands_get_the_same_environment_as_under_systemd(self):
         secrets = self.write("secrets", 'WORD="not for all"\n')
         self.timer("words", f'Environment="A=1 2" B=x\nExecStart={SHOW} "a b" c\\sd * \\\n# gone\n $A ${{A}} $$B \\; >')
         self.timer(
@@ -94,7 +94,7 @@ class Systemd(Imports):
                          "node: one", "directory: /\n")
         self.assertIn("systemctl disable --now a.timer\n", answer.stderr)
 
-    def test_only_a_persistent_timer_makes_up_for_days_that_the_machine_was_off(self):
+    def test_only_persistent_timers_catch_up_after_downtime(self):
         hour = (time.gmtime().tm_hour + 12) % 24
         self.timer("kept", "ExecStart=true", f"OnCalendar={hour}:00 UTC\nPersistent=true")
         self.timer("gone", "ExecStart=true", f"OnCalendar={hour}:00 UTC")
@@ -104,20 +104,20 @@ class Systemd(Imports):
         self.fleet.environment["KATYDID_CLOCK_OFFSET_MS"] = str(5 * 24 * 3600 * 1000)
         self.node.start()
         fleet.wait_until(lambda: self.node.ended("one.timer.kept", "ok"), 60, "the last due time is caught up")
-        fleet.wait_until(lambda: self.node.runs("one.timer.gone"), 60, "the other is settled")
+        fleet.wait_until(lambda: self.node.runs("one.timer.gone"), 60, "the other job has an outcome")
         self.assertEqual(len(self.node.ended("one.timer.kept", "ok")), 1)
         self.assertEqual({run["outcome"] for run in self.node.runs("one.timer.gone")}, {"missed"})
 
-    def test_a_sandbox_stays_with_systemd_or_is_listed(self):
+    def test_sandbox_settings_stay_with_systemd_or_are_listed(self):
         self.timer("boxed", "ExecStart=/a\nProtectSystem=strict\nPrivateTmp=no")
         self.timer("dynamic", "ExecStart=/a\nDynamicUser=yes")
         kept = self.node.run("import", "systemd").stdout
         self.assert_says(kept, "unit=boxed.service", "unit=dynamic.service", "systemctl start")
         listed = self.node.run("import", "systemd", "--direct", "--diff", status=fleet.PARTIAL).stdout
         self.assert_says(listed, "-> job one.timer.boxed\n       not carried over: ProtectSystem=\n",
-                         "-> not carried over: a job has nothing like DynamicUser=")
+                         "-> not carried over: jobs do not support DynamicUser=")
 
-    def test_what_did_not_run_is_not_brought_to_life(self):
+    def test_inactive_timers_are_not_activated(self):
         self.timer("once", "ExecStart=/a\nRemainAfterExit=yes")
         self.timer("wrong", "ExecStart=/a", "OnCalendar=*:*/5")
         self.timer("open", 'ExecStart=/a "b')
@@ -127,7 +127,7 @@ class Systemd(Imports):
         os.symlink("/dev/null", self.fleet.path("etc/masked.timer"))
         os.remove(self.fleet.path("etc/timers.target.wants/off.timer"))
         answer = self.node.run("import", "systemd", "--direct", status=fleet.PARTIAL)
-        self.assert_says(answer.stdout, "jobs: {}", "RemainAfterExit=", "systemd does not understand it",
+        self.assert_says(answer.stdout, "jobs: {}", "RemainAfterExit=", "not a valid systemd calendar",
                          "a quote is not closed", "not UTF-8")
         self.assertIn("0 jobs, 4 not carried over", answer.stderr)
         self.assertNotIn("systemctl", answer.stderr)
@@ -147,8 +147,8 @@ class Systemd(Imports):
         os.mkfifo(self.fleet.path("lib/waits.service.d/a.conf"))
         answer = self.node.run("import", "systemd", "--user", "daemon", status=fleet.PARTIAL)
         self.assertNotRegex(answer.stdout, "of-root|user: root")
-        self.assert_says(answer.stdout, "one.daemon.timer.fine:", "nothing as another user", "Permission denied", "no file",
-                         "no name of a unit", "longer arguments")
+        self.assert_says(answer.stdout, "one.daemon.timer.fine:", "cannot switch users", "Permission denied", "not a regular file",
+                         "not a valid unit name", "too many or too long")
         self.assert_says(answer.stderr, "1 job, 6 not carried", "logged in as daemon")
         path = self.write("systemd/user/own.timer", "[Timer]\nOnCalendar=daily\n")
         self.assertIn("would run as root", self.node.run("import", "systemd", path, status=fleet.FAILED).stderr)
@@ -209,22 +209,23 @@ class Others(Imports):
         self.assert_says(answer.stdout, 'cron: "35 7 * * *"', 'cron: "26 3 * * SUN"', 'cron: "46 3 1 * *"', "period: 10d",
                          "jitter: 45m", "within: 3650d", "group: one.anacron",
                          "anacrontab:11: 1 broken\n  # not carried over")
-        self.assert_says(answer.stderr, "4 jobs, 2 not carried over", "put a # before these lines")
+        self.assert_says(answer.stderr, "4 jobs, 2 not carried over", "comment out these lines")
         self.node.start()
-        self.node.run("apply", "-", stdin=answer.stdout.replace("when: {mains: yes}", ""))  # this may be a laptop
+        # The host may be on battery power
+        self.node.run("apply", "-", stdin=answer.stdout.replace("when: {mains: yes}", ""))
         self.assertEqual(self.output("one.anacron.day" if ME == "root" else f"one.{ME}.anacron.day"), '[ a "b"] / 100% done')
 
-    def test_a_cronjob_becomes_a_job_as_far_as_a_command_goes(self):
+    def test_cronjob_command_is_imported(self):
         answer = self.node.run("import", "kubernetes", "-", "--user", ME, stdin=CRONJOBS, status=fleet.PARTIAL)
         self.assert_says(answer.stdout, 'cron: "0 3 1-31/2 * 1"', "zone: Asia/Tokyo", "busy: skip", "within: 5m",
                          "cpu_limit: 0.5", "retry: {times: 2, delay: 10s, growth: 2}", "the image busybox",
-                         "line 18: volumes", "line 23: the variable KEY", "has no `command`", "it is suspended")
+                         "line 18: volumes", "line 23: the variable KEY", "no `command` is set", "it is suspended")
         self.assert_says(answer.stderr, "1 job, 5 not carried over", "kubectl -n shop patch cronjob report")
         self.node.start()
         self.node.run("apply", "-", stdin=answer.stdout)
         self.assertEqual(self.output("one.shop.cronjob.report"), "[a b][$(B)][$(NONE)]")
         doubling = CRONJOBS.replace("{name: B,", '{name: A, value: "$(A)$(A)"}, ' * 60 + "{name: B,")
-        self.assertIn("does not fit a job",
+        self.assertIn("not a valid job",
                       self.node.run("import", "kubernetes", "-", "--user", ME, stdin=doubling, status=fleet.PARTIAL).stdout)
 
 

@@ -1,4 +1,4 @@
-# test_top.py - `top` in a real terminal, which is tmux, and the timeline.
+# test_top.py - tests `top` in a real terminal (tmux), and the timeline.
 import os
 import re
 import shlex
@@ -15,7 +15,7 @@ NEVER = ("--cron", "0 0 29 2 *")
 LONG_NAME = "a-job-with-a-name-that-is-far-too-long-for-any-column"
 
 
-class Busy(story.Story):
+class Busy(story.FleetCase):
     """A node with one slot."""
 
     def setUp(self):
@@ -24,14 +24,14 @@ class Busy(story.Story):
         self.one.start("--slots", "1")
 
     def order(self, job, *options):
-        """A run that goes on until it is let go."""
+        """Requests a run that blocks until release() is called."""
         gate = self.fleet.path(job)
         self.one.add(job, *NEVER, *options, "--", "sh", "-c", f"until [ -e {gate} ]; do sleep 0.1; done")
         self.one.run("run", job)
         is_queued = lambda: job in [run["job"] for run in self.one.ask("queue")["items"][0]["runs"]]
         fleet.wait_until(is_queued, 30, f"{job} is in the queue")
 
-    def let_go(self, job):
+    def release(self, job):
         open(self.fleet.path(job), "w", encoding="utf-8").close()
 
 
@@ -42,7 +42,7 @@ class Piped(Busy):
         self.one.run("run", "broken", "--wait", status=fleet.FAILED)
         self.order("done")
         self.order("backup", "--priority", "80")
-        self.let_go("done")
+        self.release("done")
         fleet.wait_until(lambda: self.one.ended("done"), 30, "done has ended")
         self.order(LONG_NAME)
         frame, timeline = self.one.run("top").stdout, self.one.run("timeline").stdout
@@ -66,8 +66,8 @@ class Live(Busy):
         return subprocess.run(["tmux", "-f", "/dev/null", "-S", self.fleet.path("tmux"), *arguments], check=True,
                               capture_output=True, text=True, env={**self.fleet.environment, "SHELL": "/bin/sh"}).stdout
 
-    def see(self, pattern):
-        """The screen, as soon as it shows that."""
+    def wait_for_screen(self, pattern):
+        """Waits until the screen matches `pattern` and returns its contents."""
         screen = ""
 
         def is_shown():
@@ -88,12 +88,12 @@ class Live(Busy):
 
     def open_terminal(self):
         self.tmux("new-session", "-d", "-x", "80", "-y", "24", "exec env PS1=ready: /bin/sh -i")
-        self.see("ready:")
+        self.wait_for_screen("ready:")
         self.modes_before = self.modes()
 
     def start_top(self):
         self.tmux("send-keys", shlex.join(self.one.command("top")) + "; echo ended with $?", "Enter")
-        self.see(r"^one \* ")
+        self.wait_for_screen(r"^one \* ")
         self.assertEqual(self.pane("#{alternate_on} #{cursor_flag}"), "1 0")
         (pid,) = processes.children_of(int(self.pane("#{pane_pid}")))
         return pid
@@ -103,33 +103,33 @@ class Live(Busy):
         self.assertEqual(self.modes(), self.modes_before)
 
     def check_ended(self):
-        self.assertNotIn("q quits", self.see("^ended with 0"))
+        self.assertNotIn("q quits", self.wait_for_screen("^ended with 0"))
         self.check_restored()
         self.tmux("send-keys", r"printf '\033[H\033[2J'", "Enter")
-        self.see(r"\Aready:")
+        self.wait_for_screen(r"\Aready:")
 
-    def test_it_follows_the_queue_and_the_size_of_the_window(self):
+    def test_top_tracks_the_queue_and_window_size(self):
         self.open_terminal()
         self.start_top()
         self.order("backup", "--priority", "80", "--length", "10m")
         for job in ("report", "mail", "index", "sweep", LONG_NAME):
             self.order(job)
-        screen = self.see(r"1 running  0 frozen  5 waiting +q quits$")
+        screen = self.wait_for_screen(r"1 running  0 frozen  5 waiting +q quits$")
         self.assertEqual(len(screen.splitlines()[0]), 80)
         self.assertRegex(screen, r"report +one +waiting +50 .*in \d+m.* backup \(80\)")
         self.assertNotIn(LONG_NAME, screen)
 
         self.tmux("resize-window", "-x", "140", "-y", "40")
-        self.see(rf"\A.{{133}}q quits$(.|\n)*^{LONG_NAME} +one +waiting")
+        self.wait_for_screen(rf"\A.{{133}}q quits$(.|\n)*^{LONG_NAME} +one +waiting")
         self.tmux("resize-window", "-x", "60", "-y", "9")
-        self.see(r"\Akatydid(.|\n)*^backup +one +running(.|\n)*^and 4 more")
+        self.wait_for_screen(r"\Akatydid(.|\n)*^backup +one +running(.|\n)*^and 4 more")
         self.tmux("resize-window", "-x", "3", "-y", "1")
-        self.see(r"\Aka>$")
+        self.wait_for_screen(r"\Aka>$")
         self.tmux("resize-window", "-x", "80", "-y", "24")
-        self.let_go("backup")
-        self.see(r"^report +one +running(.|\n)* backup +\.*#+")
+        self.release("backup")
+        self.wait_for_screen(r"^report +one +running(.|\n)* backup +\.*#+")
 
-    def test_every_way_out_puts_the_terminal_back(self):
+    def test_every_exit_restores_the_terminal(self):
         self.open_terminal()
         for key in ("q", "C-c"):
             self.start_top()
@@ -140,10 +140,10 @@ class Live(Busy):
 
         self.start_top()
         self.tmux("send-keys", "C-z")
-        self.see("Stopped")
+        self.wait_for_screen("Stopped")
         self.check_restored()
         self.tmux("send-keys", "fg; echo ended with $?", "Enter")
-        self.see("q quits")
+        self.wait_for_screen("q quits")
         self.tmux("send-keys", "q")
         self.check_ended()
 
@@ -151,15 +151,15 @@ class Live(Busy):
         self.tmux("kill-server")
         fleet.wait_until(lambda: not processes.is_running(pid), 30, "top ends with its terminal")
 
-    def test_it_outlives_the_agent_and_hears_keys_while_that_is_silent(self):
+    def test_top_survives_agent_exit_and_handles_keys_while_agent_hangs(self):
         self.open_terminal()
         self.start_top()
         self.one.stop()
-        self.see("no agent runs")
+        self.wait_for_screen("no agent is running")
         self.one.start("--slots", "7")
-        self.see(r"1 of 1 nodes(.|\n)*slots 0/7")
+        self.wait_for_screen(r"1 of 1 nodes(.|\n)*slots 0/7")
         self.one.freeze()
-        self.see("the agent does not answer")
+        self.wait_for_screen("the agent is not responding")
         self.tmux("send-keys", "q")
         self.check_ended()
         self.one.thaw()

@@ -1,5 +1,4 @@
-# test_trust.py - definitions that nobody may sign, handed over at every door: each node refuses them, and so does
-# each runner.
+# test_trust.py - submits unauthorized definitions through every interface. Each node and each runner must refuse them.
 import os
 import subprocess
 import unittest
@@ -13,20 +12,20 @@ LIAR = os.environ.get("KATYDID_LIAR", os.path.join(fleet.ROOT, "build", "dev", "
 LABEL = "role=edge"
 STRANGERS = ("by-node", "other-fleet", "unknown-key")
 REFUSALS = {
-    "by-node": "signer unknown here",
+    "by-node": "unknown signer",
     "other-namespace": "not in the signer's scope",
     "other-user": "not in the signer's scope",
     "other-action": "not in the signer's scope",
-    "other-fleet": "signer unknown here",
-    "unknown-key": "signer unknown here",
-    "changed-body": "the signature does not hold",
-    "own-in-another-fleet": "the signature does not hold",
+    "other-fleet": "unknown signer",
+    "unknown-key": "unknown signer",
+    "changed-body": "invalid signature",
+    "own-in-another-fleet": "invalid signature",
 }
 
 
 @unittest.skipUnless(os.path.exists(LIAR), f"{LIAR} is not built: it is not part of a release")
-class Forged(trio.Story):
-    """Three nodes, operators who may do less than all, and what an attacker has made."""
+class Forged(trio.ThreeNodeCase):
+    """Three nodes, operators with limited scopes, and a set of forged definitions."""
 
     labels = {"bert": [LABEL]}
 
@@ -66,12 +65,12 @@ class Forged(trio.Story):
             answer = subprocess.run([LIAR, *arguments], capture_output=True, text=True, timeout=120, check=False,
                                     env=self.fleet.environment)
             if "the node says no more" not in answer.stderr:
-                break  # else it counted the stopped node, whose keys these are, as dead just then, and dropped its links
+                break  # otherwise retry: the peer declared the stopped node dead just then and dropped our link
         self.assertEqual(answer.returncode, status, f"{arguments}: {answer.stdout}{answer.stderr}")
         return answer
 
     def sign(self, name, signer, fleet_id="own", other=None):
-        """A file with a definition of that name: it adds a line to the mark file each second."""
+        """Writes a signed definition whose job appends to the mark file every second. Returns the file's path."""
         path = self.fleet.path(f"{name}.record")
         shell = [self.mark.line] + ([other] if other else [])
         answer = self.liar("sign", path, signer, fleet_id, str(self.number), f"main/{name}", self.run_as, *shell)
@@ -86,23 +85,24 @@ class Forged(trio.Story):
         return node.status()["rejected"]
 
     def check_only(self, *names):
-        """All nodes agree, and have these jobs and no other; nothing else ever ran."""
+        """Asserts that all nodes have exactly these jobs and that no other job has ever run."""
         self.wait_equal_tables()
         for node in self.nodes:
             self.assertEqual(sorted(job["name"] for job in node.ask("jobs")), sorted(names), node.name)
-            told = {row["job"] for row in node.runs(status=None)}  # a busy node may be left out
-            self.assertLessEqual(told, set(names), node.name)
+            reported = {row["job"] for row in node.runs(status=None)}  # a busy node may be missing from the reply
+            self.assertLessEqual(reported, set(names), node.name)
 
     def honest(self):
-        """The same tool with a key that may: what else it makes is refused for its signature only."""
+        """Control case: signs with an authorized key, to show that the forgeries fail only because of their
+        signatures."""
         path = self.sign("honest", os.path.join(self.fleet.keys, "operator.key"))
         self.liar("put", self.nodes[0].directory, path)
-        fleet.wait_until(lambda: len(self.mark.starts()) >= 2, 30, "the honest one runs")
+        fleet.wait_until(lambda: len(self.mark.starts()) >= 2, 30, "the valid job runs")
         return path
 
 
-class Planted(Forged):
-    def test_at_the_control_socket_of_each_node(self):
+class SubmittedForgeries(Forged):
+    def test_forgeries_are_refused_at_control_socket(self):
         before = self.state()
         for node in self.nodes:
             for name, path in self.forged.items():
@@ -117,11 +117,11 @@ class Planted(Forged):
         self.honest()
         self.check_only("honest")
 
-    def test_over_the_wire_by_a_member(self):
+    def test_forgeries_are_refused_from_a_peer(self):
         before = self.state()
         for liar in self.nodes[1:]:
             victims = self.others(liar)
-            liar.stop()  # its keys are used from now on by somebody else, and answers come back to that one
+            liar.stop()  # the attack tool now uses this node's keys and must receive the replies
             for victim in victims:
                 for name, path in self.forged.items():
                     self.push(liar, victim, name, path)
@@ -137,20 +137,20 @@ class Planted(Forged):
         counted = self.rejected(victim) - count
         self.report(f"{name}, pushed by {liar.name} to {victim.name}", answer.stdout.splitlines()[0], f"counted {counted}")
         self.assertEqual(victim.status()["table_digest"], before)
-        if name not in STRANGERS:  # whose signer might turn up is kept apart and asked for
+        if name not in STRANGERS:  # records from unknown signers are held while the signer is looked up
             self.assertGreaterEqual(counted, 1)
 
-    def test_the_wire_takes_what_is_signed_well(self):
+    def test_valid_record_is_accepted_from_a_peer(self):
         path = self.sign("pushed", os.path.join(self.fleet.keys, "operator.key"))
         self.nodes[2].stop()
         self.liar("push", self.nodes[2].directory, f"{self.nodes[0].address}:{network.PORT}", path)
         self.nodes[2].start()
-        fleet.wait_until(lambda: len(self.mark.starts()) >= 2, 30, "it runs")
+        fleet.wait_until(lambda: len(self.mark.starts()) >= 2, 30, "the job runs")
         self.check_only("pushed")
 
 
-class Started(Forged):
-    def test_by_a_network_process_in_wrong_hands(self):
+class CompromisedNetworkProcess(Forged):
+    def test_runner_refuses_forgeries_from_network_process(self):
         honest = self.honest()
         edge = self.sign("edge", self.key("edge"))
         files = [*self.forged.values(), edge, honest]
@@ -160,8 +160,8 @@ class Started(Forged):
         self.assertEqual(len(lines), 2 * len(files), lines)
         for i, path in enumerate(files):
             self.report(os.path.basename(path), lines[2 * i], lines[2 * i + 1])
-        for name, said, started in zip(self.forged, lines[::2], lines[1::2]):
-            self.assertEqual(said, f"record: refused: {REFUSALS[name]}")
+        for name, output, started in zip(self.forged, lines[::2], lines[1::2]):
+            self.assertEqual(output, f"record: refused: {REFUSALS[name]}")
             self.assertEqual(started, "start: not started, no such definition")
         self.assertEqual(lines[-4], "record: accepted")
         self.assertRegex(lines[-3], "^start: denied by rule 2: ")
@@ -170,7 +170,7 @@ class Started(Forged):
         self.check_only("honest")
 
     def run_hostile(self, victim, files):
-        """What the runner of this node answers to a network process that feeds these and wants them started."""
+        """Returns the runner's replies to a compromised network process that submits `files` and asks to start them."""
         arguments = [f"{path}={self.ids[path]}" for path in files]
         with subprocess.Popen([LIAR, "runner", victim.directory, *arguments], stdout=subprocess.PIPE, text=True,
                               env=self.fleet.environment) as runner:
@@ -178,11 +178,11 @@ class Started(Forged):
             runner.terminate()
         return lines
 
-    def test_a_scope_of_labels_binds_the_job_to_such_nodes(self):
+    def test_label_scope_restricts_job_to_matching_nodes(self):
         path = self.sign("edge", self.key("edge"))
         for node in self.nodes:
             self.liar("put", node.directory, path)
-        fleet.wait_until(lambda: len(self.mark.starts()) >= 4, 30, "it runs")
+        fleet.wait_until(lambda: len(self.mark.starts()) >= 4, 30, "the job runs")
         self.assertEqual({name for _, _, name, _ in self.mark.starts()}, {"bert"})
         for node in self.nodes:
             self.assertEqual(node.ask("owner", "edge")["owner"], "bert")

@@ -1,4 +1,5 @@
-# test_web.py - what the page lives on: lists, events from all nodes, and the person's key in `katydid web`.
+# test_web.py - the API behind the web page: lists, events from all nodes, and signing with the operator's key in
+# `katydid web`.
 import json
 import os
 import pty
@@ -18,13 +19,13 @@ jobs:
 """ + ("    user: root\n" if fleet.USER else "")
 
 
-class Looking(story.Story):
-    def test_what_happens_on_another_node_is_heard_at_once(self):
+class LiveEvents(story.FleetCase):
+    def test_events_from_other_nodes_arrive_immediately(self):
         one = self.fleet.node("one")
         one.init()
         http = served.by_agent(one)
         two = self.fleet.join("two", one)
-        fleet.wait_until(lambda: [member["state"] for member in http.parts("/v1/members", "member")] == 2 * ["alive"], 60, "they meet")
+        fleet.wait_until(lambda: [member["state"] for member in http.parts("/v1/members", "member")] == 2 * ["alive"], 60, "the nodes are connected")
         with http.open("/v1/events") as response:
             events = served.events(response)
             self.assertEqual(next(events)[0], "watch")
@@ -47,15 +48,15 @@ class Looking(story.Story):
             next(data for name, data in events if name == "member" and data["name"] == "two" and not data["takes_work"])
 
 
-class Signing(story.Story):
-    def sit(self, node, *options):
+class Signing(story.FleetCase):
+    def start_web(self, node, *options):
         web = served.by_web(node, *options)
         self.addCleanup(web.close)
         return web
 
     def test_what_is_signed_is_what_was_shown(self):
         node = self.fleet.first_node()
-        web = self.sit(node)
+        web = self.start_web(node)
         self.assertEqual(web.ask("/person/me")["problem"], "")
         wrong = web.ask("/person/check", {"text": TEXT.replace("daily", "dayly")})
         self.assertEqual((wrong["is_fine"], wrong["said"][:8]), (False, "stdin:4:"))
@@ -72,9 +73,9 @@ class Signing(story.Story):
         self.assertIn("no job lab/other", web.ask("/person/apply", renamed, 409)["end"]["text"])
         self.assertEqual(web.ask("/person/apply", edit)["done"]["changed"], ["lab/backup"])
         self.assertIn("version 2", web.ask("/person/apply", edit | {"text": TEXT}, 409)["end"]["text"])
-        self.check_that_nothing_hides(web)
+        self.check_no_hidden_changes(web)
 
-    def check_that_nothing_hides(self, web):
+    def check_no_hidden_changes(self, web):
         long = TEXT.replace("backup", "long").replace('run: ["true"]', "shell: |" + 1500 * "\n      true" + "\n      date")
         web.ask("/person/apply", {"text": long + '    note: "a\\u202eb\\U000e0041"\n', "version": ""})
         shown = web.ask("/person/job", job="lab/long")
@@ -86,10 +87,10 @@ class Signing(story.Story):
             self.assertEqual(web.ask("/person/check", edit | {"text": shown["text"].replace("date", "halt")})["diff"].split(),
                              ["-", "date", "+", "halt"])
 
-    def test_orders_are_those_of_the_command_line(self):
+    def test_actions_match_the_command_line(self):
         node = self.fleet.first_node()
         node.add("slow", "--every", "30d", "--", "sleep", "600")
-        web = self.sit(node)
+        web = self.start_web(node)
         web.ask("/person/pause", {"job": "slow", "for": "2h", "note": "--help; $(halt)"})
         self.assertEqual(node.ask("show", "slow")["pauses"][0]["note"], "--help; $(halt)")
         self.assertIn("is paused", web.ask("/person/run", {"job": "slow"}, 409)["end"]["text"])
@@ -104,11 +105,11 @@ class Signing(story.Story):
                                    ("run?job=slow", None, 405), ("job?job=%ff", None, 400), ("rm", {"job": "slow"}, 404),
                                    ("job?job=none", None, 404)):
             self.assertTrue(web.ask(f"/person/{path}", body, status)["end"]["text"])
-        self.assertIn("no others", web.ask("/person/cancel", {"job,run": "slow"}, 400)["end"]["text"])
+        self.assertIn("only these string fields", web.ask("/person/cancel", {"job,run": "slow"}, 400)["end"]["text"])
         self.assertEqual(web.fetch("/person/run", {"job": "slow"}, {"Authorization": None}).status, 401)
-        self.assertIn("none.key", self.sit(node, "--operator", self.fleet.path("none.key")).ask("/person/me")["problem"])
+        self.assertIn("none.key", self.start_web(node, "--operator", self.fleet.path("none.key")).ask("/person/me")["problem"])
 
-    def test_a_sealed_key_is_asked_for_on_the_terminal_and_only_to_sign(self):
+    def test_passphrase_is_prompted_on_the_terminal_only_for_signing(self):
         node = self.fleet.node("one")
         self.fleet.environment["KATYDID_PASSPHRASE"] = "correct horse"
         node.init("--passphrase")
@@ -125,23 +126,23 @@ class Signing(story.Story):
             connection = self.enterContext(web.connect())
             connection.sendall(f"POST /person/{action} HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer {web.token}\r\n"
                                f"Content-Length: {len(body)}\r\n\r\n{body}".encode())
-            said = b""
-            while b"passphrase" not in said:
-                said += os.read(terminal, 1000)
-            return connection, said.decode()
+            output = b""
+            while b"passphrase" not in output:
+                output += os.read(terminal, 1000)
+            return connection, output.decode()
 
-        connection, said = begin("apply", json.dumps({"text": TEXT, "version": ""}))
+        connection, output = begin("apply", json.dumps({"text": TEXT, "version": ""}))
         with self.subTest("what for"):
-            self.assertRegex(said, r"(?s)signs: apply lab/backup.*\+ +zone: Europe/Berlin")
+            self.assertRegex(output, r"(?s)signs: apply lab/backup.*\+ +zone: Europe/Berlin")
         self.assertIn("passphrase", web.ask("/person/run", {"job": "any"}, 429)["end"]["text"])
         os.write(terminal, b"correct horse\n")
         self.assertIn(b" 200 ", connection.recv(1000))
         begin("run", '{"job": "lab/backup"}')
-        web.close()  # does not wait for who is being asked
+        web.close()  # must not block on the pending passphrase prompt
         self.assertTrue(termios.tcgetattr(its_end)[3] & termios.ECHO)
         self.assertEqual(node.runs(), [])
 
-    def test_printed_records_count_once_they_are_posted_and_a_conflict_is_settled(self):
+    def test_printed_records_apply_when_posted_and_resolve_a_conflict(self):
         node = self.fleet.node("one")
         node.init()
         http = served.by_agent(node)
@@ -153,12 +154,12 @@ class Signing(story.Story):
         node.stop()
         served.by_agent(two).ask("/v1/records", second)
         http = served.by_agent(node)
-        fleet.wait_until(lambda: [job["conflict_count"] for job in http.parts("/v1/jobs", "job", conflicts=True)] == [1], 60, "they meet")
-        web = self.sit(node)
+        fleet.wait_until(lambda: [job["conflict_count"] for job in http.parts("/v1/jobs", "job", conflicts=True)] == [1], 60, "the nodes are connected")
+        web = self.start_web(node)
         shown = web.ask("/person/job", job="lab/backup")
         self.assertIn("30 2 ", shown["conflicts"][0]["text"])
         unaware = {"text": shown["text"], "version": node.ask("show", "lab/backup", status=None)["definition"]["record"]}
-        self.assertIn("another version", web.ask("/person/apply", unaware, 409)["end"]["text"])
+        self.assertIn("conflicting version", web.ask("/person/apply", unaware, 409)["end"]["text"])
         web.ask("/person/apply", {"text": shown["text"], "version": shown["version"]})
         self.assertEqual(http.parts("/v1/jobs", "job", conflicts=True), [])
         for command, is_paused in (("pause", True), ("resume", False), ("run", False)):

@@ -1,4 +1,4 @@
-# test_window.py - a window of history comes page by page, and nothing is lost or told twice between two pages.
+# test_window.py - paginated history queries neither lose nor repeat entries at page boundaries.
 import collections
 
 import past
@@ -9,7 +9,7 @@ import trio
 HOUR_MS = 3600_000
 
 
-class Pages(story.Story):
+class Pages(story.FleetCase):
     def setUp(self):
         self.node = self.fleet.node("one")
         self.node.init()
@@ -26,7 +26,8 @@ class Pages(story.Story):
             window[cursor] = answer["end"]["next_ms"]
 
     def write_history(self):
-        """Single runs, ranges of them, a crowd in one millisecond, a double, and a long stretch with a run in it."""
+        """Writes single runs, ranges, many runs in one millisecond, a duplicate, and a long range that contains a
+        run."""
         written, at, expected = past.Past(self.node), self.start_ms, {}
 
         def ran(job, dues, status=past.OK):
@@ -44,17 +45,17 @@ class Pages(story.Story):
         written.close()
         return expected
 
-    def test_each_due_time_is_told_once(self):
+    def test_each_due_time_is_returned_once(self):
         expected, http = self.write_history(), served.by_agent(self.node)
         for limit, since_ms, until_ms in ((1, 33_001, 59_999), (2, 59_000, 70_000), (7, 0, HOUR_MS), (30, 60_000, 60_000), (10_000, 5, 200_500)):
             window = {"since_ms": self.start_ms + since_ms, "until_ms": self.start_ms + until_ms}
             pages = list(self.pages(http, "/v1/runs", "until_ms", limit=limit, **window))
             rows = [row for page in pages for row in page]
-            told = collections.Counter((f"main/{row['job']}", due_ms, row["outcome"]) for row in rows
+            reported = collections.Counter((f"main/{row['job']}", due_ms, row["outcome"]) for row in rows
                                        for due_ms in range(served.ms(row["due"]), served.ms(row.get("last_due", row["due"])) + 1, 10_000))
-            self.assertEqual(told, collections.Counter((*key, status) for key, status in expected.items()
+            self.assertEqual(reported, collections.Counter((*key, status) for key, status in expected.items()
                                                        if window["since_ms"] <= key[1] <= window["until_ms"]))
-            self.assertEqual(sum(row.get("count", 1) for row in rows), len(told))
+            self.assertEqual(sum(row.get("count", 1) for row in rows), len(reported))
             self.assertEqual([row["due"] for row in rows], sorted((row["due"] for row in rows), reverse=True))
             self.assertEqual(len(pages) > 1, since_ms < until_ms)
 
@@ -64,9 +65,10 @@ class Pages(story.Story):
         self.assertEqual(dues(failed=True), [(number * 7_000, 0) for number in (36, 27, 18, 9, 0)])
         self.assertEqual(dues(duplicates=True), [(70_000, 0)] * 2)
         self.assertEqual([due for due in dues() if due[1]], [(70_000, 1)])
-        self.assertEqual([row["job"] for row in self.node.ask("runs", "--duplicates")["items"]], ["slow"] * 2)  # not of the last 20
+        # Older than the last 20 runs
+        self.assertEqual([row["job"] for row in self.node.ask("runs", "--duplicates")["items"]], ["slow"] * 2)
 
-    def test_the_story_comes_the_oldest_first(self):
+    def test_event_log_is_returned_oldest_first(self):
         http = served.by_agent(self.node)
         whole = http.parts("/v1/story", "story")
         self.assertEqual([line["node"] for line in whole if line["kind"] == "started"], ["one"] * 2)

@@ -1,4 +1,4 @@
-# test_words.py - what a newcomer types and reads: set, daily, did you mean, screens of 80 columns, a job file.
+# test_words.py - command-line usability: `set`, `daily`, typo suggestions, 80-column output and the sample job files.
 import fcntl
 import os
 import pty
@@ -15,7 +15,7 @@ SAMPLE = os.path.join(fleet.ROOT, "tools", "examples", "home.yaml")
 
 
 def on_terminal(node, *arguments):
-    """The lines that a terminal of 80 columns gets."""
+    """Runs a command on an 80-column pseudo-terminal and returns its output lines."""
     ours, theirs = pty.openpty()
     fcntl.ioctl(theirs, termios.TIOCSWINSZ, struct.pack("4H", 24, 80, 0, 0))
     with subprocess.Popen(node.command(*arguments), stdout=theirs, stderr=subprocess.DEVNULL, env=node.fleet.environment):
@@ -24,13 +24,13 @@ def on_terminal(node, *arguments):
         try:
             while part := os.read(ours, 65536):
                 shown += part
-        except OSError:  # how a terminal says that its other end is closed
+        except OSError:  # a pty raises EIO when the other end is closed
             pass
     os.close(ours)
     return re.sub(r"\x1b\[\d+m", "", shown.decode()).splitlines()
 
 
-class Words(story.Story):
+class Usability(story.FleetCase):
     def script(self, name, text, mode=0o755):
         with open(self.fleet.path(name), "w", encoding="utf-8", newline="") as file:
             file.write(text)
@@ -50,7 +50,7 @@ class Words(story.Story):
         self.assertEqual(after("--env", "B=2", "--group-limit", "3", "--retry-delay", "1min", "--time-limit", "3h"),
                          ["every: 5m", "zone: UTC", 'run: ["true"]', "env:", 'A: "1"', 'B: "2"', "time_limit: 3h",
                           "group: {name: disk, limit: 3}", "retry: {times: 2, delay: 1m}"])
-        self.assertEqual(one.ask("show", "job")["triggers"], triggers)  # with their anchor
+        self.assertEqual(one.ask("show", "job")["triggers"], triggers)  # including their anchor time
         self.assertEqual(after("--daily", "2:30", "--weekly", "Monday-fri 18:00:30", "--shell", "date", "--unset", "env.A",
                                "--unset", "time-limit", "--unset", "group", "--unset", "retry-delay"),
                          ['cron: ["30 2 * * *", "30 0 18 * * mon-fri"]', "zone: Asia/Tokyo", "shell: date", "env:", 'B: "2"',
@@ -58,13 +58,13 @@ class Words(story.Story):
         self.fleet.environment["TZ"] = "UTC"
         self.assertEqual(after("--at", "2090-01-01T09:00")[:2], ['at: ["2090-01-01T00:00:00.000Z"]', "zone: Asia/Tokyo"])
         self.assertEqual(one.ask("set", "job", "--retry", "2"), {"name": "job", "version": 4, "changed": False})
-        for options, status, said in ((("--at", "2020-01-01"), fleet.FAILED, "never due"),
+        for options, status, output in ((("--at", "2020-01-01"), fleet.FAILED, "never due"),
                                       (("--unset", "at"), fleet.USAGE, "no trigger"),
                                       (("--unset", "tiem-limit"), fleet.USAGE, "did you mean time-limit?"),
                                       (("--weekly", "02:30"), fleet.USAGE, "--weekly: `02:30`: expected days and a time"),
                                       (("--daily", "25:00"), fleet.USAGE, "--daily: `25:00`: expected a time of day"),
-                                      ((), fleet.USAGE, "say what to change")):
-            self.assertIn(said, one.run("set", "job", *options, status=status).stderr)
+                                      ((), fleet.USAGE, "specify what to change")):
+            self.assertIn(output, one.run("set", "job", *options, status=status).stderr)
         self.assertEqual(one.ask("show", "job")["version"], 4)
 
     def test_aliases_define_the_same_job_as_their_options(self):
@@ -78,7 +78,7 @@ class Words(story.Story):
         one.run("set", "second", "--unset", "timeout")
         self.assertNotIn("time_limit", one.run("export").stdout)
 
-    def test_a_slip_is_answered_with_what_was_meant(self):
+    def test_typo_gets_a_suggestion(self):
         one = self.fleet.node("nas")
         os.mkdir(one.directory, 0o755)
         self.assertIn("katydid init or katydid join", one.run("agent", status=None).stderr)
@@ -103,12 +103,12 @@ class Words(story.Story):
                              ((*add, "c", "--where", "role=storrage", "--", "true"), "did you mean role=storage?"),
                              (("label", "nas", "role=storrage"), "c may run there now"),
                              (("label", "nas", "role-"), "c may no longer run there"),
-                             (("stop",), "`pause` holds a job")):
+                             (("stop",), "`pause` pauses a job")):
             self.assertIn(meant, one.run(*typed, status=None).stderr)
-        self.assertIn("there is no key `schedule`; did you mean `cron`?",
+        self.assertIn("unknown key `schedule`; did you mean `cron`?",
                       one.run("check", "-", stdin="katydid: 1\njobs: {a: {schedule: x}}", status=fleet.FAILED).stderr)
 
-    def test_what_cannot_start_is_said_before_it_is_due(self):
+    def test_unstartable_command_is_reported_before_it_is_due(self):
         one = self.fleet.first_node()
         user = fleet.USER[1] if fleet.USER else os.environ["USER"]
         crlf, bare = self.script("crlf", "#!/bin/sh\r\n"), self.script("bare", "date\n")
@@ -124,8 +124,8 @@ class Words(story.Story):
                  "elsewhere": ("run: [no-such-program], user: nobody2, node: far", None),
                  "well": ("run: [date]", None)}
         jobs = "".join(f"  {name}: {{every: 1w, {keys}}}\n" for name, (keys, _) in cases.items())
-        said = one.run("apply", "-", "--user", user, stdin=f"katydid: 1\njobs:\n{jobs}").stderr
-        notes = dict(line.split(": ", 2)[1:] for line in said.splitlines() if "far is no member" not in line)
+        output = one.run("apply", "-", "--user", user, stdin=f"katydid: 1\njobs:\n{jobs}").stderr
+        notes = dict(line.split(": ", 2)[1:] for line in output.splitlines() if "far is not in the fleet" not in line)
         self.assertEqual(set(notes), {name for name, (_, note) in cases.items() if note})
         for name, note in notes.items():
             self.assertIn(cases[name][1], note)
@@ -135,9 +135,9 @@ class Words(story.Story):
         self.assertRegex(added.stdout, r"\nonce .*\nnote  for every day: katydid set once --daily 02:30\n$")
         self.assertIn("Windows line endings", added.stderr)
         renamed = one.run("apply", "-", "--user", user, stdin="katydid: 1\njobs: {fine: {every: 1w, run: [date]}}")
-        self.assertIn("well does what fine does and is not in the files", renamed.stderr)
+        self.assertIn("well duplicates fine and is not in the files", renamed.stderr)
 
-    def test_a_script_that_a_shell_fails_at_is_named(self):
+    def test_script_that_the_shell_cannot_run_is_named(self):
         one = self.fleet.first_node()
         with open(self.script("odd", ""), "wb") as file:
             file.write(b"#!/no/\xff\n")
@@ -150,13 +150,13 @@ class Words(story.Story):
             run = one.ask("run", name, "--wait", status=fleet.FAILED if reason else fleet.DONE)
             self.assertRegex(run["reason"] or "", reason or "^$")
 
-    def test_times_are_those_of_the_reader(self):
+    def test_times_use_the_local_time_zone(self):
         one = self.fleet.first_node()
         self.fleet.environment["TZ"] = "Asia/Tokyo"
         self.assertIn(" JST ", one.run("add", "tick", "--every", "1w", *fleet.USER, "--", "true").stdout)
         one.add("then", "--after", "soon", "--", "true")
         one.add("soon", "--at", "in 1s", "--catch-up", "last", "--", "true")
-        fleet.wait_until(lambda: one.ended("then"), 60, "one came after the other")
+        fleet.wait_until(lambda: one.ended("then"), 60, "the downstream job ran")
         for command in ("runs", "why"):
             shown = one.run(command, "then").stdout
             self.assertIn("(Tokyo)", shown)
@@ -173,14 +173,14 @@ class Words(story.Story):
         with open(self.fleet.path("attempts"), encoding="utf-8") as attempts:
             self.assertEqual(attempts.read().split(), ["1", "1", "2"])
 
-    def test_other_machines_are_chosen_and_looked_at(self):
+    def test_other_nodes_can_be_selected_and_inspected(self):
         one = self.fleet.first_node()
         two = self.fleet.join("two", one)
-        fleet.wait_until(lambda: one.status()["members"]["alive"] == 2, 30, "they know each other")
+        fleet.wait_until(lambda: one.status()["members"]["alive"] == 2, 30, "the nodes are connected")
         crlf, mark = self.script("crlf", "#!/bin/sh\r\n"), self.fleet.path("mark")
         one.add("job", "--every", "1w", "--not-node", "one", "--", self.script("marks", f"#!/bin/sh\ntouch {mark}\n"))
         self.assertEqual(one.ask("owner", "job")["owner"], "two")
-        self.assertIn("never to run there", one.run("run", "job", "--on", "one", status=fleet.FAILED).stderr)
+        self.assertIn("excludes this node", one.run("run", "job", "--on", "one", status=fleet.FAILED).stderr)
         self.assertIn("rules out", one.run("set", "job", "--prefer", "one", status=fleet.USAGE).stderr)
         self.assertIn("did you mean two?", one.run("set", "job", "--unset", "not-node", "--prefer", "tow").stderr)
         one.run("set", "job", "--prefer", "two", "--not-node", "far", "--not-node", "off")
@@ -189,7 +189,7 @@ class Words(story.Story):
         one.run("set", "job", "--node", "two", "--unset", "prefer", "--unset", "not-node")
 
         def noted(note, *options):
-            """A machine that is slow to answer is not waited for."""
+            """Retry, because the command does not wait for slow nodes."""
             def is_noted():
                 self.changes += 1
                 return note in one.run("set", "job", "--note", str(self.changes), *options).stderr
@@ -202,10 +202,10 @@ class Words(story.Story):
             noted("there is no user nobody2 on two", "--user", "nobody2", "--directory", "/")
             noted("the job's user may not run", "--user", "nobody", "--", os.path.join(two.directory, "runner", "guess"))
 
-    def test_screens_fit_and_begin_with_what_went_wrong(self):
+    def test_screens_fit_and_show_problems_first(self):
         one = self.fleet.first_node()
         two = self.fleet.join("a-second", one)
-        fleet.wait_until(lambda: one.status()["members"]["alive"] == 2, 30, "they know each other")
+        fleet.wait_until(lambda: one.status()["members"]["alive"] == 2, 30, "the nodes are connected")
         one.add("a-job-whose-name-is-as-long-as-some-from-a-crontab", "--cron", "1,2,3,4,5,6,7,8,9 0 1 1 *", "--", "true")
         one.add("each", "--every", "1w", "--spread", "all", "--shell", '[ "$KATYDID_NODE" = one ] || { sleep 1; false; }')
         one.add("sensor", "--every", "1w", "--node", two.name, "--", "true")
@@ -219,7 +219,7 @@ class Words(story.Story):
             one.run("run", "tape", "--wait", status=fleet.FAILED)
 
         def shown(pattern, *command):
-            """What takes more questions is left out when answers are slow."""
+            """Retry, because details that need extra queries are omitted when replies are slow."""
             def matches():
                 lines = on_terminal(one, *command)
                 self.assertEqual([line for line in lines if len(line) > 80], [])
@@ -236,15 +236,15 @@ class Words(story.Story):
         shown(r"shell: .*\n {8}\S", "show", "wide")
         shown(r"  when    .*\n {10}\S(.*\n)+  clock   ", "check", self.script("jobs.yaml", one.run("export").stdout))
         two.kill()
-        shown(r"\na-second +dead .*\s+(away since|not heard since).*\none ", "members")
-        one.run("runs", "tape")  # of which the dead one has only copies
+        shown(r"\na-second +dead .*\s+(offline since|not seen since).*\none ", "members")
+        one.run("runs", "tape")  # the dead node holds only replicas of this job's runs
         one.run("runs", "sensor", status=fleet.PARTIAL)
         one.run("set", "sensor", "--node", "one")
         one.run("runs", "sensor", status=fleet.PARTIAL)
         one.run("set", "sensor", "--node", two.name)
         shown(r"\nsensor .* \? .*\n  no eligible node: a-second is offline", "jobs")
 
-    def test_help_fits_and_its_job_files_are_good(self):
+    def test_help_fits_and_its_job_files_are_valid(self):
         one = self.fleet.node("one")
         overview = one.run("help").stdout
         pages = {name: one.run("help", name).stdout for name in re.findall(r"^  ([a-z][a-z-]+) ", overview, re.MULTILINE)}

@@ -1,11 +1,12 @@
-# timeline.py - what test_page.py checks of the timeline and the panel of a run, as a person finds them: by what is drawn.
+# timeline.py - checks of the timeline and the run panel for test_page.py. Runs are located by their pixels on the
+# canvas.
 import os
 import re
 
 import fleet
 
 CANVAS = ".plot canvas"
-# The place of the topmost spot of 3 by 3 pixels that has this colour of the style sheet.
+# JavaScript that finds the topmost 3 by 3 pixel area with a given style sheet color.
 SPOT = """(() => {
     const canvas = document.querySelector(".plot canvas"), { width, height } = canvas, copy = new OffscreenCanvas(width, height).getContext("2d");
     copy.drawImage(canvas, 0, 0);
@@ -19,21 +20,21 @@ read -r _ < %s; seq 60000; exit 3"""
 
 
 def point_at(tab, colour, pattern):
-    """Moves the mouse to what is drawn in that colour, until it is explained so. Returns the place."""
+    """Hovers over an area of the given color until its tooltip matches `pattern`. Returns the position."""
     def is_explained():
         spot = tab.page("evaluate", SPOT % colour)
         if spot:
-            tab.page("hover", CANVAS, {"position": spot, "force": True})  # it may have been drawn anew, and smaller
+            tab.page("hover", CANVAS, {"position": spot, "force": True})  # the canvas may have been redrawn smaller
         return spot if spot and re.search(pattern, tab.text(".tip")) else None
-    return fleet.wait_until(is_explained, 30, f"something {colour} is drawn, and is {pattern}")
+    return fleet.wait_until(is_explained, 30, f"a {colour} area has the tooltip {pattern}")
 
 
 def wait_address(tab, pattern):
-    return fleet.wait_until(lambda: re.search(pattern, tab.page("url")), 30, f"the address has {pattern}")
+    return fleet.wait_until(lambda: re.search(pattern, tab.page("url")), 30, f"the URL matches {pattern}")
 
 
 def check_run(tab, home):
-    """It appears while one looks; a click shows its log as it grows, and its story."""
+    """Checks that a new run appears live, and that clicking it shows its growing output and its event log."""
     gates = [home.fleet.path(name) for name in ("first", "second")]
     for gate in gates:
         os.mkfifo(gate)
@@ -51,7 +52,7 @@ def check_run(tab, home):
     with open(gates[1], "w", encoding="utf-8"):
         pass
     tab.wait(".story tr", "nas failed: exit 3")
-    tab.wait("[aria-label=Log]", r"Only its end is shown.* 59999 60000\Z")
+    tab.wait("[aria-label=Log]", r"Only the end is shown.* 59999 60000\Z")
     assert len(tab.text(".log")) <= 200_000
     tab.page("goBack")
     point_at(tab, "bad", "talk .? ?failed on nas")
@@ -59,7 +60,7 @@ def check_run(tab, home):
 
 
 def check_moves(tab):
-    """From run to run by keys; the window by keys, wheel and mouse, and in the address."""
+    """Checks keyboard navigation between runs, and moving the time window by keys, wheel, mouse and URL."""
     tab.go("#/timeline?span_ms=60000&job=check-door")
     tab.wait(".account", r": ([3-9]|\d\d+) runs")
     tab.page("press", CANVAS, "ArrowLeft")
@@ -84,8 +85,8 @@ def check_moves(tab):
 
 def check_trouble(tab):
     tab.go("#/timeline?span_ms=900000&job=check-door")
-    tab.wait(".account", r"\d+ ran twice.* \d+ take-overs? · .*shed.* away · pi cut off .*no answer from shed")
+    tab.wait(".account", r"\d+ duplicates?.* \d+ takeovers? · .*shed.* offline · pi partitioned .*no answer from shed")
     point_at(tab, "link", "took over check-door at")
-    tab.go(f"#/timeline?span_ms={30 * 86400000}&node=nas&job=upload")  # a success and the failure in one pixel
+    tab.go(f"#/timeline?span_ms={30 * 86400000}&node=nas&job=upload")  # a success and the failure share one pixel
     tab.page("click", CANVAS, {"position": point_at(tab, "bad", "upload .? ?failed on nas")})
     tab.wait(".log .stderr", "no route to host")

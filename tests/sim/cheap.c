@@ -1,9 +1,9 @@
-// cheap.c - cryptography without secrecy, for lives made up from seeds: fast, and true to its contracts.
+// cheap.c - fast, insecure replacements for libsodium, used by the simulator's random runs.
 //
-// Linked with --wrap over libsodium's functions (tests/sim/CMakeLists.txt). A signature still holds for one
-// key and one message only, a sealed packet still opens with its key alone, two sides still agree on a
-// secret; what is lost is that nobody else could make them, and nobody in a made-up life tries. Stories use
-// the real ones. Three quarters of a life's time went into the real ones.
+// They are linked in with --wrap (tests/sim/CMakeLists.txt). A signature is still valid for only one key and
+// message, decryption still needs the right key, and key agreement still works. Forgery is easy, but random
+// runs do not attempt it. Real cryptography took three quarters of their time. Scenarios use the real
+// functions.
 #include "proto/base.h"
 
 #include <sodium.h>
@@ -11,15 +11,15 @@
 
 enum { LANES = 4, BLOCK = 8 * LANES, TAG_SIZE = 16 };
 
-struct mixer { // lives in a crypto_generichash_state
+struct mixer { // hash state, stored in a crypto_generichash_state
     uint64_t lanes[LANES];
     uint64_t size;
     uint8_t block[BLOCK];
 };
 
-_Static_assert(sizeof(struct mixer) <= sizeof(crypto_generichash_state), "it has room");
+_Static_assert(sizeof(struct mixer) <= sizeof(crypto_generichash_state), "the mixer must fit");
 
-static uint64_t stir(uint64_t lane, uint64_t word)
+static uint64_t mix_word(uint64_t lane, uint64_t word)
 {
     lane = (lane ^ word) * 0x9e3779b97f4a7c15;
     return lane ^ lane >> 29;
@@ -31,16 +31,16 @@ static void mixer_start(struct mixer *mixer)
         .lanes = {0x243f6a8885a308d3, 0x13198a2e03707344, 0xa4093822299f31d0, 0x082efa98ec4e6c89}};
 }
 
-static void take_block(struct mixer *mixer, const uint8_t *block)
+static void mix_block(struct mixer *mixer, const uint8_t *block)
 {
     for (size_t i = 0; i < LANES; i++) {
         uint64_t word;
         memcpy(&word, block + 8 * i, sizeof word);
-        mixer->lanes[i] = stir(mixer->lanes[i], word);
+        mixer->lanes[i] = mix_word(mixer->lanes[i], word);
     }
 }
 
-// The same bytes give the same sum however they are cut.
+// Adds data to the hash. The result does not depend on how the data is split across calls.
 static void mixer_add(struct mixer *mixer, const void *data, size_t size)
 {
     const uint8_t *bytes = data;
@@ -53,26 +53,26 @@ static void mixer_add(struct mixer *mixer, const void *data, size_t size)
         size -= part;
         if (used + part < BLOCK)
             return;
-        take_block(mixer, mixer->block);
+        mix_block(mixer, mixer->block);
     }
     for (; size >= BLOCK; bytes += BLOCK, size -= BLOCK)
-        take_block(mixer, bytes);
+        mix_block(mixer, bytes);
     if (size)
         memcpy(mixer->block, bytes, size);
 }
 
-// Whatever length is wanted.
+// Writes a hash of `size` bytes to `out`. Any size is allowed.
 static void mixer_finish(struct mixer *mixer, uint8_t *out, size_t size)
 {
     size_t used = mixer->size % BLOCK;
     memset(mixer->block + used, 0, BLOCK - used);
-    take_block(mixer, mixer->block);
+    mix_block(mixer, mixer->block);
     uint64_t sum = mixer->size;
     for (size_t round = 0; round < 2; round++)
         for (size_t i = 0; i < LANES; i++)
-            sum = mixer->lanes[i] = stir(mixer->lanes[i], sum);
+            sum = mixer->lanes[i] = mix_word(mixer->lanes[i], sum);
     for (size_t at = 0; at < size; at += 8) {
-        sum = stir(sum, mixer->lanes[at / 8 % LANES]);
+        sum = mix_word(sum, mixer->lanes[at / 8 % LANES]);
         memcpy(out + at, &sum, MIN_OF(size - at, sizeof sum));
     }
 }
@@ -109,7 +109,7 @@ int __wrap_crypto_generichash_final(crypto_generichash_state *state, unsigned ch
     return 0;
 }
 
-// Noise names BLAKE2b outright.
+// The Noise code calls BLAKE2b by its explicit name.
 int __wrap_crypto_generichash_blake2b_init(crypto_generichash_state *state, const unsigned char *key,
                                            size_t key_size, size_t size);
 int __wrap_crypto_generichash_blake2b_update(crypto_generichash_state *state, const unsigned char *data,
@@ -133,7 +133,7 @@ int __wrap_crypto_generichash_blake2b_final(crypto_generichash_state *state, uns
     return __wrap_crypto_generichash_final(state, out, size);
 }
 
-// --- signatures: the public key is the second half of the secret one ---
+// --- signatures: the public key is the second half of the secret key ---
 
 int __wrap_crypto_sign_detached(unsigned char *signature, unsigned long long *ret_size,
                                 const unsigned char *data, unsigned long long size,
@@ -168,7 +168,7 @@ int __wrap_crypto_sign_verify_detached(const unsigned char *signature, const uns
     return memcmp(expected, signature, sizeof expected) == 0 ? 0 : -1;
 }
 
-// --- agreement: both sides mix the same two public keys ---
+// --- key agreement: both sides hash the same two public keys ---
 
 int __wrap_crypto_scalarmult_curve25519_base(unsigned char *key, const unsigned char *secret);
 int __wrap_crypto_scalarmult_curve25519(unsigned char *shared, const unsigned char *secret,
@@ -193,7 +193,7 @@ int __wrap_crypto_scalarmult_curve25519(unsigned char *shared, const unsigned ch
     return __wrap_crypto_scalarmult_curve25519_base(shared, both);
 }
 
-// --- sealing: a tag, and the text as it is ---
+// --- encryption: the plaintext followed by a tag ---
 
 struct sealing {
     const uint8_t *associated, *nonce, *key;
@@ -271,16 +271,16 @@ static int unseal(const struct sealing *sealing, const uint8_t *sealed, size_t s
 SEALED_WITH(crypto_aead_chacha20poly1305_ietf, crypto_aead_chacha20poly1305_IETF_NPUBBYTES)
 SEALED_WITH(crypto_aead_xchacha20poly1305_ietf, crypto_aead_xchacha20poly1305_IETF_NPUBBYTES)
 
-// --- logs are stored as they are ---
+// --- compression: disabled ---
 
-size_t __wrap_ZSTD_compress(void *out, size_t room, const void *data, size_t size, int level);
+size_t __wrap_ZSTD_compress(void *out, size_t capacity, const void *data, size_t size, int level);
 
-size_t __wrap_ZSTD_compress(void *out, size_t room, const void *data, size_t size, int level)
+size_t __wrap_ZSTD_compress(void *out, size_t capacity, const void *data, size_t size, int level)
 {
     (void)out;
-    (void)room;
+    (void)capacity;
     (void)data;
     (void)size;
     (void)level;
-    return SIZE_MAX; // an error: the store keeps what it has
+    return SIZE_MAX; // on error, the store keeps the log uncompressed
 }

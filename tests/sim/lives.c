@@ -13,24 +13,24 @@
 
 enum {
     PARALLEL_MAX = 64,
-    PATIENCE_S = 900, // a life that lasts longer runs in circles
+    TIMEOUT_S = 900, // a longer run is assumed to hang
 };
 
-struct life {
+struct child {
     uint64_t seed;
-    pid_t pid; // 0: none
-    int pipe;  // its result comes from here
+    pid_t pid; // 0 if this slot is free
+    int pipe;  // read end, for the child's result
     double since_s;
 };
 
-double lives_seconds_now(void)
+double monotonic_seconds(void)
 {
     struct timespec now;
     clock_gettime(CLOCK_MONOTONIC, &now);
     return (double)now.tv_sec + (double)now.tv_nsec / 1e9;
 }
 
-static void live(uint64_t seed, int out)
+static void run_child(uint64_t seed, int out)
 {
     struct sim_world_result result = sim_world_run(seed);
     ssize_t written = write(out, &result, sizeof result);
@@ -38,7 +38,7 @@ static void live(uint64_t seed, int out)
     _exit(written == (ssize_t)sizeof result ? 0 : 1);
 }
 
-static void begin(struct life *life, uint64_t seed)
+static void start_child(struct child *child, uint64_t seed)
 {
     int ends[2];
     fflush(NULL);
@@ -46,36 +46,36 @@ static void begin(struct life *life, uint64_t seed)
         perror("pipe");
         exit(2);
     }
-    *life = (struct life){.seed = seed, .pipe = ends[0], .since_s = lives_seconds_now()};
-    life->pid = fork();
-    if (life->pid < 0) {
+    *child = (struct child){.seed = seed, .pipe = ends[0], .since_s = monotonic_seconds()};
+    child->pid = fork();
+    if (child->pid < 0) {
         perror("fork");
         exit(2);
     }
-    if (life->pid == 0) {
+    if (child->pid == 0) {
         close(ends[0]);
-        live(seed, ends[1]);
+        run_child(seed, ends[1]);
     }
     close(ends[1]);
 }
 
-static void describe_death(int status, char *out, size_t room)
+static void describe_death(int status, char *out, size_t size)
 {
     if (WIFSIGNALED(status))
-        snprintf(out, room, "the simulator crashed: %s", strsignal(WTERMSIG(status)));
+        snprintf(out, size, "the simulator crashed: %s", strsignal(WTERMSIG(status)));
     else
-        snprintf(out, room, "the simulator ended with exit status %d", WEXITSTATUS(status));
+        snprintf(out, size, "the simulator exited with status %d", WEXITSTATUS(status));
 }
 
-// Its pipe can be read, or was closed: it has ended, or does so now.
-static struct sim_world_result end(struct life *life)
+// Reads a child's result and reaps the child. Call this once its pipe is readable or closed.
+static struct sim_world_result reap_child(struct child *child)
 {
     struct sim_world_result result = {0};
     int status = 0;
-    ssize_t size = read(life->pipe, &result, sizeof result);
-    close(life->pipe);
-    waitpid(life->pid, &status, 0);
-    life->pid = 0;
+    ssize_t size = read(child->pipe, &result, sizeof result);
+    close(child->pipe);
+    waitpid(child->pid, &status, 0);
+    child->pid = 0;
     if (size != (ssize_t)sizeof result) {
         result = (struct sim_world_result){0};
         describe_death(status, result.failure, sizeof result.failure);
@@ -83,8 +83,8 @@ static struct sim_world_result end(struct life *life)
     return result;
 }
 
-// The next of the running lives that has something to say.
-static struct life *wait_for_one(struct life *running, size_t parallel)
+// Waits until a child has a result or has died, and returns it. Aborts children that exceed the timeout.
+static struct child *wait_for_one(struct child *running, size_t parallel)
 {
     struct pollfd polls[PARALLEL_MAX];
     for (;;) {
@@ -99,12 +99,12 @@ static struct life *wait_for_one(struct life *running, size_t parallel)
             if (polls[i].revents)
                 return &running[i];
         for (size_t i = 0; i < parallel; i++)
-            if (running[i].pid && lives_seconds_now() - running[i].since_s > (double)PATIENCE_S)
+            if (running[i].pid && monotonic_seconds() - running[i].since_s > (double)TIMEOUT_S)
                 kill(running[i].pid, SIGABRT);
     }
 }
 
-// A life is one thread of a process of its own, and half of it is spent in SQLite.
+// Turns off SQLite's locking and statistics. Each run is single-threaded and spends half its time in SQLite.
 static void prepare_storage(void)
 {
     int outcome = sqlite3_config(SQLITE_CONFIG_SINGLETHREAD);
@@ -113,30 +113,31 @@ static void prepare_storage(void)
     assert(outcome == SQLITE_OK);
 }
 
-uint64_t lives_run(const struct lives *lives, lives_ended *ended, void *context, uint64_t *ret_failed_count)
+uint64_t seed_batch_run(const struct seed_batch *lives, lives_done_fn *ended, void *context,
+                        uint64_t *ret_failed_count)
 {
-    struct life running[PARALLEL_MAX] = {0};
+    struct child running[PARALLEL_MAX] = {0};
     size_t parallel = MIN_OF(lives->parallel, (size_t)PARALLEL_MAX), running_count = 0;
-    uint64_t begun = 0, done = 0, failed = 0;
-    double end_s = lives_seconds_now() + lives->seconds;
+    uint64_t started = 0, done = 0, failed = 0;
+    double end_s = monotonic_seconds() + lives->seconds;
     prepare_storage();
     for (;;) {
         for (size_t i = 0; i < parallel; i++) {
-            bool goes_on = begun < lives->count && (begun == 0 || lives_seconds_now() < end_s) &&
-                           (lives->goes_on || !failed);
-            if (running[i].pid || !goes_on)
+            bool may_start = started < lives->count && (started == 0 || monotonic_seconds() < end_s) &&
+                             (lives->keep_going || !failed);
+            if (running[i].pid || !may_start)
                 continue;
-            begin(&running[i], lives->first + begun++);
+            start_child(&running[i], lives->first + started++);
             running_count++;
         }
         if (!running_count)
             break;
-        struct life *life = wait_for_one(running, parallel);
-        struct sim_world_result result = end(life);
+        struct child *child = wait_for_one(running, parallel);
+        struct sim_world_result result = reap_child(child);
         running_count--;
         done++;
         failed += result.failure[0] != 0;
-        ended(context, life->seed, &result);
+        ended(context, child->seed, &result);
     }
     *ret_failed_count = failed;
     return done;

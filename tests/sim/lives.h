@@ -1,24 +1,25 @@
-// lives.h - lives made up from seeds, each in a process of its own, several at a time.
+// lives.h - executes random simulator runs in parallel, one process per seed.
 //
-// So a life that crashes or never ends is one that failed, and its seed is known.
+// A run that crashes or hangs is therefore reported as a failure, with its seed.
 #ifndef TESTS_SIM_LIVES_H
 #define TESTS_SIM_LIVES_H
 
 #include "tests/sim/sim_world.h"
 
-struct lives {
-    uint64_t first, count; // seeds
-    double seconds;        // none begins later than this; one at least does
-    size_t parallel;       // at a time
-    bool goes_on;          // after a failure
+struct seed_batch {
+    uint64_t first, count; // range of seeds
+    double seconds;        // no run starts after this time, except the first
+    size_t parallel;       // maximum number of concurrent runs
+    bool keep_going;       // continue after a failure
 };
 
-// Called for each life that ended, in any order.
-typedef void lives_ended(void *context, uint64_t seed, const struct sim_world_result *result);
+// Callback for each finished run. Runs finish in any order.
+typedef void lives_done_fn(void *context, uint64_t seed, const struct sim_world_result *result);
 
-// How many lives ended; *ret_failed_count of them failed.
-uint64_t lives_run(const struct lives *lives, lives_ended *ended, void *context, uint64_t *ret_failed_count);
+// Runs the seeds. Returns the number of finished runs and stores the number of failures in *ret_failed_count.
+uint64_t seed_batch_run(const struct seed_batch *batch, lives_done_fn *ended, void *context,
+                        uint64_t *ret_failed_count);
 
-double lives_seconds_now(void); // of a clock that only rises
+double monotonic_seconds(void); // monotonic time
 
 #endif

@@ -1,7 +1,7 @@
-// planted.c - proves that the simulator can fail: it lives seeds with a mistake in the core until one shows.
+// planted.c - mutation test for the simulator: enables each planted bug and runs seeds until one fails.
 //
 //   sim_planted [--plant NAME] [--quick] [--seed N] [--count N] [--parallel N]
-// --quick leaves out those that need many seeds. Each mistake must be found within `count` seeds (1,000).
+// --quick skips the bugs that need many seeds. Each bug must be found within --count seeds (default 1,000).
 #include "tests/sim/lives.h"
 #include "tests/sim/plants.h"
 
@@ -16,7 +16,7 @@ struct finding {
     double since_s;
 };
 
-static void ended(void *context, uint64_t seed, const struct sim_world_result *result)
+static void record_failure(void *context, uint64_t seed, const struct sim_world_result *result)
 {
     struct finding *finding = context;
     if (!result->failure[0] || finding->seed)
@@ -25,30 +25,32 @@ static void ended(void *context, uint64_t seed, const struct sim_world_result *r
     memcpy(finding->failure, result->failure, sizeof finding->failure);
 }
 
-// A life that fails by itself proves nothing about a mistake.
-static bool fails_by_itself(uint64_t seed)
+// Returns whether the seed also fails without a planted bug, in which case its failure proves nothing.
+static bool fails_without_bug(uint64_t seed)
 {
-    static uint64_t sound[64]; // the first few seeds find most mistakes: each is tried once
+    static uint64_t passing[64]; // seeds known to pass; the same few seeds find most bugs
     struct finding finding = {0};
     uint64_t failed;
-    if (sound[seed % COUNT_OF(sound)] == seed)
+    if (passing[seed % COUNT_OF(passing)] == seed)
         return false;
     plants_choose(NULL);
-    lives_run(&(struct lives){.first = seed, .count = 1, .parallel = 1}, ended, &finding, &failed);
+    seed_batch_run(&(struct seed_batch){.first = seed, .count = 1, .parallel = 1}, record_failure, &finding,
+                   &failed);
     if (failed)
-        printf("planted: seed %llu FAILS WITHOUT A MISTAKE: %s\n", (unsigned long long)seed, finding.failure);
+        printf("planted: seed %llu FAILS WITHOUT A PLANTED BUG: %s\n", (unsigned long long)seed,
+               finding.failure);
     else
-        sound[seed % COUNT_OF(sound)] = seed;
+        passing[seed % COUNT_OF(passing)] = seed;
     return failed > 0;
 }
 
-static bool is_found(const struct plant *plant, const struct lives *lives)
+static bool is_found(const struct plant *plant, const struct seed_batch *lives)
 {
-    struct finding finding = {.since_s = lives_seconds_now()};
+    struct finding finding = {.since_s = monotonic_seconds()};
     uint64_t failed;
     plants_choose(plant);
-    uint64_t done = lives_run(lives, ended, &finding, &failed);
-    double seconds = lives_seconds_now() - finding.since_s;
+    uint64_t done = seed_batch_run(lives, record_failure, &finding, &failed);
+    double seconds = monotonic_seconds() - finding.since_s;
     if (failed)
         printf("planted: rule %u: %s: found after %llu seeds, %.1f s, by seed %llu: %s\n", plant->rule,
                plant->what, (unsigned long long)done, seconds, (unsigned long long)finding.seed,
@@ -56,7 +58,7 @@ static bool is_found(const struct plant *plant, const struct lives *lives)
     else
         printf("planted: rule %u: %s (%s): NOT FOUND in %llu seeds, %.1f s\n", plant->rule, plant->what,
                plant->name, (unsigned long long)done, seconds);
-    return failed && !fails_by_itself(finding.seed);
+    return failed && !fails_without_bug(finding.seed);
 }
 
 int main(int argc, char **argv)
@@ -65,7 +67,7 @@ int main(int argc, char **argv)
         {"plant", required_argument, NULL, 'n'}, {"seed", required_argument, NULL, 's'},
         {"count", required_argument, NULL, 'c'}, {"parallel", required_argument, NULL, 'p'},
         {"quick", no_argument, NULL, 'q'},       {0}};
-    struct lives lives = {.first = 1, .count = 1000, .seconds = 3600, .parallel = 1};
+    struct seed_batch lives = {.first = 1, .count = 1000, .seconds = 3600, .parallel = 1};
     const char *only = NULL;
     bool is_quick = false;
     size_t tried = 0, found = 0;
@@ -85,7 +87,7 @@ int main(int argc, char **argv)
             return 2;
     }
     setvbuf(stdout, NULL, _IOLBF, 0);
-    setenv("SIM_QUIET", "1", 1); // lives say by themselves what went wrong
+    setenv("SIM_QUIET", "1", 1); // otherwise each run prints its own failure
     for (size_t i = 0; i < plant_count; i++) {
         if (is_quick && plants[i].is_slow)
             continue;
@@ -94,6 +96,6 @@ int main(int argc, char **argv)
         tried++;
         found += is_found(&plants[i], &lives);
     }
-    printf("planted: %zu of %zu mistakes found\n", found, tried);
+    printf("planted: %zu of %zu bugs found\n", found, tried);
     return tried && found == tried ? 0 : 1;
 }

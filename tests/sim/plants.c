@@ -43,117 +43,106 @@
 
 enum {
     NOTHING,
-    BAD_SIGNATURES_HOLD,
+    BAD_SIGNATURES_PASS,
     RECORDS_ARE_DROPPED,
-    PAUSES_ARE_NOT_SEEN,
-    ORDERS_ARE_REPEATED,
+    PAUSES_ARE_IGNORED,
+    MANUAL_RUNS_REPEAT,
     DUE_TIMES_ARE_OFF,
     STARTS_ARE_EARLY,
     OUTCOMES_ARE_LOW,
     OUTCOMES_ARE_LOST,
-    NOBODY_IS_ASKED,
-    NOBODY_IS_WAITED_FOR,
+    TAKEOVER_SKIPPED,
+    PEERS_ASSUMED_DEAD,
     GAPS_ARE_IGNORED,
-    OWNERS_GO_ON,
+    OWNERS_STAY,
     PROMISES_ARE_NOT_KEPT,
     PROMISES_ARE_LOWERED,
     CLAIMS_ARE_NOT_WRITTEN,
     RUNNING_IS_FORGOTTEN,
-    ATTEMPTS_ARE_COUNTED_ANEW,
+    ATTEMPT_IS_ALWAYS_ONE,
     ACKS_DO_NOT_COUNT,
-    OLD_WORDS_COUNT,
-    RECORDS_STAY_HERE,
-    NOTHING_IS_COMPARED,
-    NOBODY_ELSE_IS_ASKED,
-    CLAIMS_ARE_BELIEVED,
-    BEACONS_ARE_NOT_HEARD,
-    MOVES_ARE_NOT_TOLD,
+    STALE_STATE_WINS,
+    NO_REPLICATION,
+    NO_ANTI_ENTROPY,
+    QUERIES_STAY_LOCAL,
+    CLAIMS_ARE_TRUSTED,
+    BEACONS_ARE_IGNORED,
+    MOVES_ARE_IGNORED,
     OLD_DISKS_STAY_OLD,
-    FALSE_TIMES_STAY,
-    LIARS_ARE_BELIEVED,
-    COPIES_ARE_NOT_HEARD,
-    COPIES_FORGET_IT,
+    CLOCK_JUMPS_STAY,
+    FORGERS_ARE_TRUSTED,
+    CLONES_ARE_IGNORED,
+    CLONE_STATE_LOST,
     DEMANDS_ARE_IGNORED,
     ALL_ARE_PREEMPTIBLE,
-    THAWS_ARE_NOT_SAID,
-    ENDS_WAKE_NOBODY,
+    THAWS_ARE_NOT_SENT,
+    QUEUE_NOT_WOKEN,
     QUEUED_DO_NOT_COUNT,
-    WAITING_IS_NOT_TOLD,
-    BOOKS_ASK_NOBODY,
+    EXPIRY_NOT_RECORDED,
+    NO_PERMIT_SURVEY,
     ADOPTED_HOLD_NOTHING,
     HOLDERS_ARE_NOT_LISTED,
-    FAILED_PARTS_COUNT_AS_OK,
+    FAILED_TASKS_COUNT_AS_OK,
 };
 
 const struct plant plants[] = {
-    [BAD_SIGNATURES_HOLD - 1] = {"signature", 1, "a signature that does not hold is taken for one that does",
-                                 .is_slow = false},
-    [RECORDS_ARE_DROPPED - 1] = {"dropped", 2, "some nodes drop some records of others", .is_slow = false},
-    [PAUSES_ARE_NOT_SEEN - 1] = {"pause", 3, "pauses are not looked at", .is_slow = false},
-    [ORDERS_ARE_REPEATED - 1] = {"order", 4, "an order is carried out whenever its job is looked at",
-                                 .is_slow = true},
+    [BAD_SIGNATURES_PASS - 1] = {"signature", 1, "invalid signatures are accepted", .is_slow = false},
+    [RECORDS_ARE_DROPPED - 1] = {"dropped", 2, "some nodes drop some records from peers", .is_slow = false},
+    [PAUSES_ARE_IGNORED - 1] = {"pause", 3, "pauses are ignored", .is_slow = false},
+    [MANUAL_RUNS_REPEAT - 1] = {"order", 4, "a manual run repeats whenever its job is evaluated",
+                                .is_slow = true},
     [DUE_TIMES_ARE_OFF - 1] = {"due", 4, "due times are a millisecond late", .is_slow = false},
-    [STARTS_ARE_EARLY - 1] = {"early", 4, "starts come before their due time", .is_slow = false},
-    [OUTCOMES_ARE_LOW - 1] = {"low", 5, "the outcome is that of the attempt before the last",
+    [STARTS_ARE_EARLY - 1] = {"early", 4, "runs start before their due time", .is_slow = false},
+    [OUTCOMES_ARE_LOW - 1] = {"low", 5, "the outcome comes from the second-to-last attempt", .is_slow = true},
+    [OUTCOMES_ARE_LOST - 1] = {"lost", 5, "some outcomes are reported as open", .is_slow = false},
+    [TAKEOVER_SKIPPED - 1] = {"unasked", 6, "the top-ranked node skips the takeover protocol",
                               .is_slow = true},
-    [OUTCOMES_ARE_LOST - 1] = {"lost", 5, "an outcome is told as open once in a while", .is_slow = false},
-    [NOBODY_IS_ASKED - 1] = {"unasked", 6, "who is named first takes a job without asking anybody",
-                             .is_slow = true},
-    [NOBODY_IS_WAITED_FOR - 1] = {"hasty", 6, "who takes a job counts everybody as dead", .is_slow = true},
-    [GAPS_ARE_IGNORED - 1] = {"gap", 6, "who stood still goes on as owner", .is_slow = true},
-    [OWNERS_GO_ON - 1] = {"stubborn", 6, "who answered a take goes on as owner", .is_slow = false},
-    [PROMISES_ARE_NOT_KEPT - 1] = {"forgetful", 7, "promises are not written down", .is_slow = false},
-    [PROMISES_ARE_LOWERED -
-        1] = {"lower", 7, "whoever asks is promised the job, whatever was promised before", .is_slow = false},
-    [CLAIMS_ARE_NOT_WRITTEN - 1] = {"unclaimed", 7, "the cursor moves without a claim", .is_slow = false},
-    [RUNNING_IS_FORGOTTEN - 1] = {"silent", 8, "what the answers to a take tell to be running is forgotten",
+    [PEERS_ASSUMED_DEAD - 1] = {"hasty", 6, "a takeover treats all other nodes as dead", .is_slow = true},
+    [GAPS_ARE_IGNORED - 1] = {"gap", 6, "a node stays owner after being suspended", .is_slow = true},
+    [OWNERS_STAY - 1] = {"stubborn", 6, "a node stays owner after answering a takeover", .is_slow = false},
+    [PROMISES_ARE_NOT_KEPT - 1] = {"forgetful", 7, "promises are not persisted", .is_slow = false},
+    [PROMISES_ARE_LOWERED - 1] = {"lower", 7, "a takeover is granted despite a higher promise",
+                                  .is_slow = false},
+    [CLAIMS_ARE_NOT_WRITTEN - 1] = {"unclaimed", 7, "the cursor advances without a claim", .is_slow = false},
+    [RUNNING_IS_FORGOTTEN - 1] = {"silent", 8, "runs reported in takeover replies are forgotten",
                                   .is_slow = true},
-    [ATTEMPTS_ARE_COUNTED_ANEW - 1] = {"anew", 8, "each attempt is called the first", .is_slow = false},
+    [ATTEMPT_IS_ALWAYS_ONE - 1] = {"anew", 8, "every attempt has number 1", .is_slow = false},
     [ACKS_DO_NOT_COUNT - 1] = {"deaf", 11, "acks are not counted", .is_slow = true},
-    [OLD_WORDS_COUNT - 1] = {"old", 11, "what a node said of itself before counts as newer", .is_slow = true},
-    [RECORDS_STAY_HERE - 1] = {"unkept", 12, "records are not handed to keepers", .is_slow = true},
-    [NOTHING_IS_COMPARED - 1] = {"unoffered", 12, "new keepers are not offered what was written before",
-                                 .is_slow = true},
-    [NOBODY_ELSE_IS_ASKED - 1] = {"alone", 12, "a question about history is not passed on", .is_slow = false},
-    [CLAIMS_ARE_BELIEVED - 1] = {"gullible", 7, "what anybody claims is left to whoever claimed it",
-                                 .is_slow = true},
-    [BEACONS_ARE_NOT_HEARD - 1] = {"strangers", 11, "nobody answers who has lost the others",
-                                   .is_slow = true},
-    [MOVES_ARE_NOT_TOLD - 1] = {"unmoved", 11, "a node does not notice that its address is another one",
+    [STALE_STATE_WINS - 1] = {"old", 11, "a node's stale state overrides its newer state", .is_slow = true},
+    [NO_REPLICATION - 1] = {"unkept", 12, "records are not sent to replicas", .is_slow = true},
+    [NO_ANTI_ENTROPY - 1] = {"unoffered", 12, "new replicas do not receive older records", .is_slow = true},
+    [QUERIES_STAY_LOCAL - 1] = {"alone", 12, "history queries are not forwarded to peers", .is_slow = false},
+    [CLAIMS_ARE_TRUSTED - 1] = {"gullible", 7, "any claim by a live node is trusted", .is_slow = true},
+    [BEACONS_ARE_IGNORED - 1] = {"strangers", 11, "beacons from isolated nodes are ignored", .is_slow = true},
+    [MOVES_ARE_IGNORED - 1] = {"unmoved", 11, "a node ignores changes of its own address", .is_slow = true},
+    [OLD_DISKS_STAY_OLD - 1] = {"memory", 11, "a restored node does not raise its generation",
                                 .is_slow = true},
-    [OLD_DISKS_STAY_OLD - 1] = {"memory", 11, "a node whose disk was put back does not speak above its past",
+    [CLOCK_JUMPS_STAY - 1] = {"unborn", 4, "records with future timestamps are not undone", .is_slow = true},
+    [FORGERS_ARE_TRUSTED - 1] = {"credulous", 7, "claims from any node are trusted like the owner's",
+                                 .is_slow = false},
+    [CLONES_ARE_IGNORED - 1] = {"copies", 11, "a node ignores messages from its passive clone",
                                 .is_slow = true},
-    [FALSE_TIMES_STAY - 1] = {"unborn", 4, "what was written for times that have not come is not undone",
-                              .is_slow = true},
-    [LIARS_ARE_BELIEVED - 1] = {"credulous", 7,
-                                "whatever a member tells of a job teaches as its owner's word",
-                                .is_slow = false},
-    [COPIES_ARE_NOT_HEARD - 1] = {"copies", 11, "a node does not listen to the copy that stands aside",
+    [CLONE_STATE_LOST - 1] = {"reborn", 11, "a restarted clone forgets that it is a clone", .is_slow = true},
+    [DEMANDS_ARE_IGNORED - 1] = {"demand", 8, "a run uses one slot regardless of its demand",
+                                 .is_slow = true},
+    [ALL_ARE_PREEMPTIBLE - 1] = {"frozen", 8, "non-preemptible runs are frozen", .is_slow = true},
+    [THAWS_ARE_NOT_SENT - 1] = {"thaw", 5, "the runner is not told to resume a frozen run", .is_slow = true},
+    [QUEUE_NOT_WOKEN - 1] = {"idle", 5, "the queue is not checked when a run ends", .is_slow = false},
+    [QUEUED_DO_NOT_COUNT - 1] = {"parallel", 8, "a queued run does not make its job busy", .is_slow = true},
+    [EXPIRY_NOT_RECORDED - 1] = {"unlimited", 5, "a run that waits too long gets no outcome",
+                                 .is_slow = true},
+    [NO_PERMIT_SURVEY - 1] = {"unsurveyed", 8, "a new group owner ignores existing permits", .is_slow = true},
+    [ADOPTED_HOLD_NOTHING - 1] = {"adopted", 8, "an adopted run does not count toward its group",
                                   .is_slow = true},
-    [COPIES_FORGET_IT - 1] = {"reborn", 11, "a copy that begins anew takes itself for the node",
-                              .is_slow = true},
-    [DEMANDS_ARE_IGNORED - 1] = {"demand", 8, "a run takes one slot, whatever it demands", .is_slow = true},
-    [ALL_ARE_PREEMPTIBLE - 1] = {"frozen", 8, "runs are frozen though their job forbids it", .is_slow = true},
-    [THAWS_ARE_NOT_SAID - 1] = {"thaw", 5, "the runner is not told that a frozen run goes on",
-                                .is_slow = true},
-    [ENDS_WAKE_NOBODY - 1] = {"idle", 5, "the queue is not looked at when a run ends", .is_slow = false},
-    [QUEUED_DO_NOT_COUNT - 1] = {"parallel", 8, "a run that waits for its turn does not make its job busy",
-                                 .is_slow = true},
-    [WAITING_IS_NOT_TOLD - 1] = {"unlimited", 5, "what has waited too long is dropped without an outcome",
-                                 .is_slow = true},
-    [BOOKS_ASK_NOBODY - 1] = {"unsurveyed", 8, "the new owner of a group grants without asking what is held",
-                              .is_slow = true},
-    [ADOPTED_HOLD_NOTHING - 1] = {"adopted", 8, "a run that is adopted does not count for its group",
-                                  .is_slow = true},
-    [HOLDERS_ARE_NOT_LISTED - 1] = {"unlisted", 8, "a node tells the owner of a group only what it waits for",
+    [HOLDERS_ARE_NOT_LISTED - 1] = {"unlisted", 8, "a node does not report the permits that it holds",
                                     .is_slow = true},
-    [FAILED_PARTS_COUNT_AS_OK - 1] = {"whole", 5, "a due time is ok though some of its parts failed",
+    [FAILED_TASKS_COUNT_AS_OK - 1] = {"whole", 5, "a fan-out run succeeds although tasks failed",
                                       .is_slow = false},
 };
 const size_t plant_count = COUNT_OF(plants);
 
 static int chosen;
-static const struct core *stepping; // NULL: it is the simulator that calls
+static const struct core *stepping; // the core being stepped, or NULL when the simulator is the caller
 
 void plants_choose(const struct plant *plant)
 {
@@ -186,7 +175,7 @@ int __wrap_envelope_verify_next(const struct envelope *envelope, const struct fl
                                 struct record_id *ret_id)
 {
     int outcome = __real_envelope_verify_next(envelope, fleet, key, last, ret_id);
-    if (outcome != ENVELOPE_FORGED || !is_planted(BAD_SIGNATURES_HOLD))
+    if (outcome != ENVELOPE_FORGED || !is_planted(BAD_SIGNATURES_PASS))
         return outcome;
     *ret_id = envelope_id(envelope, fleet, key);
     return 0;
@@ -209,14 +198,14 @@ WRAP(bool, table_job_is_paused, const struct table_job *job, int64_t wall_ms);
 
 bool __wrap_table_job_is_paused(const struct table_job *job, int64_t wall_ms)
 {
-    return !is_planted(PAUSES_ARE_NOT_SEEN) && __real_table_job_is_paused(job, wall_ms);
+    return !is_planted(PAUSES_ARE_IGNORED) && __real_table_job_is_paused(job, wall_ms);
 }
 
 WRAP(struct known_due *, known_find, const struct known *known, const struct known_key *key);
 
 struct known_due *__wrap_known_find(const struct known *known, const struct known_key *key)
 {
-    bool hides = is_planted(ORDERS_ARE_REPEATED) && key->trigger == OCCURRENCE_ORDER;
+    bool hides = is_planted(MANUAL_RUNS_REPEAT) && key->trigger == OCCURRENCE_ORDER;
     return hides ? NULL : __real_known_find(known, key);
 }
 
@@ -237,7 +226,7 @@ void __wrap_jobs_add_pending(struct job *job, const struct jobs_pending *pending
     struct jobs_pending made = *pending;
     if (is_planted(STARTS_ARE_EARLY))
         made.start_ms -= 700;
-    if (is_planted(ATTEMPTS_ARE_COUNTED_ANEW))
+    if (is_planted(ATTEMPT_IS_ALWAYS_ONE))
         made.attempt = 1;
     __real_jobs_add_pending(job, &made);
 }
@@ -258,7 +247,7 @@ WRAP(void, takeover_start, struct takeovers *takeovers, struct job *job);
 
 void __wrap_takeover_start(struct takeovers *takeovers, struct job *job)
 {
-    if (!is_planted(NOBODY_IS_ASKED)) {
+    if (!is_planted(TAKEOVER_SKIPPED)) {
         __real_takeover_start(takeovers, job);
         return;
     }
@@ -266,7 +255,7 @@ void __wrap_takeover_start(struct takeovers *takeovers, struct job *job)
     job->tenure.epoch =
         (struct ledger_epoch){.number = job->tenure.promised.number + 1, .node = takeovers->self->id};
     job->tenure.promised = job->tenure.epoch;
-    triggers_take_up(takeovers->schedule, job);
+    triggers_recover(takeovers->schedule, job);
     schedule_job(takeovers->schedule, job);
 }
 
@@ -274,7 +263,7 @@ WRAP(bool, fleet_is_gone, const struct fleet *fleet, const struct node_id *id);
 
 bool __wrap_fleet_is_gone(const struct fleet *fleet, const struct node_id *id)
 {
-    return is_planted(NOBODY_IS_WAITED_FOR) || __real_fleet_is_gone(fleet, id);
+    return is_planted(PEERS_ASSUMED_DEAD) || __real_fleet_is_gone(fleet, id);
 }
 
 WRAP(void, takeover_drop_all, struct takeovers *takeovers);
@@ -290,9 +279,9 @@ struct kept_role {
     struct ledger_epoch epoch;
 };
 
-WRAP(bool, takeover_asked, struct takeovers *takeovers, const struct node_id *from, struct bytes body);
+WRAP(bool, takeover_on_request, struct takeovers *takeovers, const struct node_id *from, struct bytes body);
 
-bool __wrap_takeover_asked(struct takeovers *takeovers, const struct node_id *from, struct bytes body)
+bool __wrap_takeover_on_request(struct takeovers *takeovers, const struct node_id *from, struct bytes body)
 {
     struct kept_role kept[16];
     size_t count = MIN_OF(takeovers->jobs->count, COUNT_OF(kept));
@@ -302,8 +291,8 @@ bool __wrap_takeover_asked(struct takeovers *takeovers, const struct node_id *fr
         if (is_planted(PROMISES_ARE_LOWERED))
             takeovers->jobs->items[i]->tenure.promised = (struct ledger_epoch){0};
     }
-    bool outcome = __real_takeover_asked(takeovers, from, body);
-    for (size_t i = 0; i < count && is_planted(OWNERS_GO_ON); i++) {
+    bool outcome = __real_takeover_on_request(takeovers, from, body);
+    for (size_t i = 0; i < count && is_planted(OWNERS_STAY); i++) {
         takeovers->jobs->items[i]->tenure.role = kept[i].role;
         takeovers->jobs->items[i]->tenure.epoch = kept[i].epoch;
         schedule_job(takeovers->schedule, takeovers->jobs->items[i]);
@@ -353,7 +342,7 @@ WRAP(int, claims_compare, uint64_t generation, uint64_t incarnation, const struc
 
 int __wrap_claims_compare(uint64_t generation, uint64_t incarnation, const struct members_node *node)
 {
-    return is_planted(OLD_WORDS_COUNT) ? 1 : __real_claims_compare(generation, incarnation, node);
+    return is_planted(STALE_STATE_WINS) ? 1 : __real_claims_compare(generation, incarnation, node);
 }
 
 WRAP(void, replication_record, struct ledger *ledger, const struct hash *id, struct bytes envelope,
@@ -362,7 +351,7 @@ WRAP(void, replication_record, struct ledger *ledger, const struct hash *id, str
 void __wrap_replication_record(struct ledger *ledger, const struct hash *id, struct bytes envelope,
                                const char *const *jobs, size_t job_count)
 {
-    if (!is_planted(RECORDS_STAY_HERE))
+    if (!is_planted(NO_REPLICATION))
         __real_replication_record(ledger, id, envelope, jobs, job_count);
 }
 
@@ -370,35 +359,34 @@ WRAP(void, anti_entropy_tick, struct ledger *ledger);
 
 void __wrap_anti_entropy_tick(struct ledger *ledger)
 {
-    if (!is_planted(NOTHING_IS_COMPARED))
+    if (!is_planted(NO_ANTI_ENTROPY))
         __real_anti_entropy_tick(ledger);
 }
 
 WRAP(void, ask_fleet, struct intake *intake, struct answer *answer, struct effect_query *query);
 
-// Of people; what the core asks for itself it would ask again for ever.
+// Affects only client queries, because the core would retry its own queries forever.
 void __wrap_ask_fleet(struct intake *intake, struct answer *answer, struct effect_query *query)
 {
-    answer->local |= is_planted(NOBODY_ELSE_IS_ASKED) && answer->client != intake->past.client;
+    answer->local |= is_planted(QUERIES_STAY_LOCAL) && answer->client != intake->retired.client;
     __real_ask_fleet(intake, answer, query);
 }
 
-// Of a living node: that the dead carry nothing out is another rule.
+// Returns whether the bug leaves `due` to the live node that claimed it. Dead nodes fall under another rule.
 static bool is_left_to_another(const struct schedule *schedule, const struct known_due *due)
 {
-    const struct known_attempt *open =
-        due && is_planted(CLAIMS_ARE_BELIEVED) ? known_open_attempt(due) : NULL;
+    const struct known_attempt *open = due && is_planted(CLAIMS_ARE_TRUSTED) ? known_open_attempt(due) : NULL;
     return open && !node_id_equal(&open->executor, &schedule->self->id) &&
            !fleet_is_gone(schedule->fleet, &open->executor);
 }
 
-// An owner meets a claim twice: when it comes to its due time, and when it looks at the whole job.
+// Two wrappers are needed: an owner checks a claim at its due time, and again when it reviews the whole job.
 WRAP(bool, recovery_known, struct schedule *schedule, struct job *job, const struct known_key *key);
 WRAP(void, recovery_of_due, struct schedule *schedule, struct job *job, const struct known_due *due);
 
 bool __wrap_recovery_known(struct schedule *schedule, struct job *job, const struct known_key *key)
 {
-    return is_left_to_another(schedule, known_find(&job->known, key)) ||
+    return is_left_to_another(schedule, known_find(&job->attempts, key)) ||
            __real_recovery_known(schedule, job, key);
 }
 
@@ -408,62 +396,63 @@ void __wrap_recovery_of_due(struct schedule *schedule, struct job *job, const st
         __real_recovery_of_due(schedule, job, due);
 }
 
-WRAP(void, discovery_heard, struct core *core, const struct address *from, struct bytes packet);
+WRAP(void, discovery_on_beacon, struct core *core, const struct address *from, struct bytes packet);
 
-void __wrap_discovery_heard(struct core *core, const struct address *from, struct bytes packet)
+void __wrap_discovery_on_beacon(struct core *core, const struct address *from, struct bytes packet)
 {
-    if (!is_planted(BEACONS_ARE_NOT_HEARD))
-        __real_discovery_heard(core, from, packet);
+    if (!is_planted(BEACONS_ARE_IGNORED))
+        __real_discovery_on_beacon(core, from, packet);
 }
 
 WRAP(void, discovery_moved, struct core *core, const struct address *addresses, size_t count);
 
 void __wrap_discovery_moved(struct core *core, const struct address *addresses, size_t count)
 {
-    if (!is_planted(MOVES_ARE_NOT_TOLD))
+    if (!is_planted(MOVES_ARE_IGNORED))
         __real_discovery_moved(core, addresses, count);
 }
 
-WRAP(void, twin_heard, struct core *core, struct bytes bytes);
+WRAP(void, twin_on_record, struct core *core, struct bytes bytes);
 
-void __wrap_twin_heard(struct core *core, struct bytes bytes)
+void __wrap_twin_on_record(struct core *core, struct bytes bytes)
 {
     if (!is_planted(OLD_DISKS_STAY_OLD))
-        __real_twin_heard(core, bytes);
+        __real_twin_on_record(core, bytes);
 }
 
 WRAP(bool, twin_received, struct core *core, struct bytes body);
 
 bool __wrap_twin_received(struct core *core, struct bytes body)
 {
-    return !is_planted(COPIES_ARE_NOT_HEARD) && __real_twin_received(core, body);
+    return !is_planted(CLONES_ARE_IGNORED) && __real_twin_received(core, body);
 }
 
 WRAP(void, twin_load, struct core *core, struct bytes value);
 
 void __wrap_twin_load(struct core *core, struct bytes value)
 {
-    if (!is_planted(COPIES_FORGET_IT))
+    if (!is_planted(CLONE_STATE_LOST))
         __real_twin_load(core, value);
 }
 
-WRAP(void, clock_follow, struct intake *intake);
+WRAP(void, clock_handle_jump, struct intake *intake);
 
-void __wrap_clock_follow(struct intake *intake)
+void __wrap_clock_handle_jump(struct intake *intake)
 {
-    __real_clock_follow(intake);
-    if (is_planted(FALSE_TIMES_STAY))
-        intake->self->clock.is_over = false;
+    __real_clock_handle_jump(intake);
+    if (is_planted(CLOCK_JUMPS_STAY))
+        intake->self->clock.must_restart = false;
 }
 
 WRAP(void, learn_row, struct intake *intake, const struct event_row *row);
 
-// As if whoever tells of the job had been promised it.
+// Treats the author of any claim as if the job had been promised to that node.
 void __wrap_learn_row(struct intake *intake, const struct event_row *row)
 {
     struct job *job =
         row->kind == EVENT_ROW_CLAIM ? jobs_find(intake->jobs, row->is.claim.occurrence.job) : NULL;
-    if (is_planted(LIARS_ARE_BELIEVED) && job && job->tenure.role != TENURE_OWNER && intake->self->is_ready) {
+    if (is_planted(FORGERS_ARE_TRUSTED) && job && job->tenure.role != TENURE_OWNER &&
+        intake->self->is_ready) {
         size_t trigger = row->is.claim.occurrence.trigger;
         job->tenure.promised = row->is.claim.epoch;
         if (trigger < job->trigger_count)
@@ -473,13 +462,13 @@ void __wrap_learn_row(struct intake *intake, const struct event_row *row)
     __real_learn_row(intake, row);
 }
 
-WRAP(struct queue_entry *, queue_add, struct queue *queue, const struct queue_wish *wish,
+WRAP(struct queue_entry *, queue_add, struct queue *queue, const struct queue_params *wish,
      const struct resources *demand, uint64_t now_ms);
 
-struct queue_entry *__wrap_queue_add(struct queue *queue, const struct queue_wish *wish,
+struct queue_entry *__wrap_queue_add(struct queue *queue, const struct queue_params *wish,
                                      const struct resources *demand, uint64_t now_ms)
 {
-    struct queue_wish changed = *wish;
+    struct queue_params changed = *wish;
     if (is_planted(ALL_ARE_PREEMPTIBLE))
         changed.preemptible = DEFINITION_PREEMPTIBLE_YES;
     return __real_queue_add(queue, &changed,
@@ -490,35 +479,35 @@ WRAP(void, queue_remove, struct queue *queue, struct queue_entry *entry);
 
 void __wrap_queue_remove(struct queue *queue, struct queue_entry *entry)
 {
-    uint64_t look_ms = queue->look_ms;
+    uint64_t look_ms = queue->next_move_ms;
     __real_queue_remove(queue, entry);
-    if (is_planted(ENDS_WAKE_NOBODY))
-        queue->look_ms = look_ms;
+    if (is_planted(QUEUE_NOT_WOKEN))
+        queue->next_move_ms = look_ms;
 }
 
 WRAP(void, runs_signal, struct runs *runs, const struct run *run, enum frame_signal action);
 
 void __wrap_runs_signal(struct runs *runs, const struct run *run, enum frame_signal action)
 {
-    if (!is_planted(THAWS_ARE_NOT_SAID) || action != FRAME_CONTINUE)
+    if (!is_planted(THAWS_ARE_NOT_SENT) || action != FRAME_CONTINUE)
         __real_runs_signal(runs, run, action);
 }
 
-WRAP(bool, schedule_waits_for_nothing, const struct schedule *schedule, const struct job *job,
+WRAP(bool, schedule_is_unblocked, const struct schedule *schedule, const struct job *job,
      const struct jobs_pending *pending);
 
-bool __wrap_schedule_waits_for_nothing(const struct schedule *schedule, const struct job *job,
-                                       const struct jobs_pending *pending)
+bool __wrap_schedule_is_unblocked(const struct schedule *schedule, const struct job *job,
+                                  const struct jobs_pending *pending)
 {
     return (is_planted(QUEUED_DO_NOT_COUNT) && job->pending.queued_count && !job->run_count) ||
-           __real_schedule_waits_for_nothing(schedule, job, pending);
+           __real_schedule_is_unblocked(schedule, job, pending);
 }
 
 WRAP(void, admission_give_up, struct schedule *schedule, struct job *job, const struct jobs_pending *pending);
 
 void __wrap_admission_give_up(struct schedule *schedule, struct job *job, const struct jobs_pending *pending)
 {
-    if (!is_planted(WAITING_IS_NOT_TOLD))
+    if (!is_planted(EXPIRY_NOT_RECORDED))
         __real_admission_give_up(schedule, job, pending);
 }
 
@@ -527,8 +516,8 @@ WRAP(void, book_set_members, struct book *book, const struct node_id *ids, size_
 void __wrap_book_set_members(struct book *book, const struct node_id *ids, size_t count)
 {
     __real_book_set_members(book, ids, count);
-    for (size_t i = 0; is_planted(BOOKS_ASK_NOBODY) && i < book->count; i++)
-        book->pages[i].stage = BOOK_TOLD;
+    for (size_t i = 0; is_planted(NO_PERMIT_SURVEY) && i < book->count; i++)
+        book->rows[i].stage = BOOK_SYNCED;
 }
 
 WRAP(void, permits_add, struct permits *permits, const struct job *job, struct queue_entry *entry,
@@ -558,7 +547,7 @@ struct rollout __wrap_rollout_of(const struct known *known, const struct definit
                                  const struct known_due *whole)
 {
     struct rollout rollout = __real_rollout_of(known, definition, whole);
-    if (is_planted(FAILED_PARTS_COUNT_AS_OK)) {
+    if (is_planted(FAILED_TASKS_COUNT_AS_OK)) {
         rollout.ok_count += rollout.failed_count;
         rollout.failed_count = rollout.fresh_count = 0;
     }

@@ -1,7 +1,7 @@
-// plants.h - mistakes planted in the core, to see whether the simulator finds them.
+// plants.h - bugs planted in the core on purpose, to check that the simulator detects them.
 //
-// Nothing of the core knows of them: they are linked over its functions with --wrap, in one program of the
-// tests (planted.c). Each breaks one rule of the protocol, or of the house, as a slip of the pen would.
+// The core is not modified: the bugs wrap its functions with --wrap in one test program (planted.c). Each one
+// imitates a small programming error that breaks a rule of the protocol or of the project.
 #ifndef TESTS_SIM_PLANTS_H
 #define TESTS_SIM_PLANTS_H
 
@@ -10,14 +10,14 @@
 
 struct plant {
     const char *name;
-    unsigned rule; // of the protocol
+    unsigned rule; // number of the rule it breaks in docs/protocol.md
     const char *what;
-    bool is_slow; // many seeds are needed: only in the full set
+    bool is_slow; // needs many seeds; skipped by --quick
 };
 
 extern const struct plant plants[];
 extern const size_t plant_count;
 
-void plants_choose(const struct plant *plant); // the one that counts in this process; NULL: none
+void plants_choose(const struct plant *plant); // enables one bug in this process, or none if NULL
 
 #endif

@@ -19,34 +19,35 @@
 #include <time.h>
 #include <unistd.h>
 
-enum { RULES_NEED_SEEDS = 60 }; // fewer lives may pass without some rule's being asked about
+enum { RULES_NEED_SEEDS = 60 }; // with fewer seeds, an invariant may go unexercised by chance
 
 struct tally {
     uint64_t steps, starts, held_ms;
     uint64_t rules[SIM_RULE_COUNT];
-    uint64_t *traces; // --twice: of the first lives, by seed - first; 0: failed or not lived
+    // Trace hashes of the first pass, indexed by seed - first; 0 if the seed failed or did not run
+    uint64_t *traces;
     uint64_t first;
     bool is_second;
     uint64_t differing;
 };
 
-static void print_troubles(unsigned troubles)
+static void print_faults(unsigned troubles)
 {
     const char *before = "";
-    for (size_t i = 0; i < SIM_TROUBLE_COUNT; i++) {
+    for (size_t i = 0; i < SIM_FAULT_COUNT; i++) {
         if (!(troubles >> i & 1))
             continue;
-        printf("%s%s", before, sim_trouble_text(i));
+        printf("%s%s", before, sim_fault_text(i));
         before = ", ";
     }
 }
 
 static void print_result(uint64_t seed, const struct sim_world_result *result)
 {
-    printf("sim: seed %llu: %zu nodes, %zu jobs, %zu runs, %zu doubled, %zu misfortunes (",
+    printf("sim: seed %llu: %zu nodes, %zu jobs, %zu runs, %zu duplicates, %zu faults (",
            (unsigned long long)seed, result->node_count, result->job_count, result->start_count,
-           result->double_count, result->trouble_count);
-    print_troubles(result->troubles);
+           result->duplicate_count, result->fault_count);
+    print_faults(result->faults);
     printf("), %llu steps, trace %016llx\n", (unsigned long long)result->step_count,
            (unsigned long long)result->trace);
     if (result->failure[0])
@@ -55,17 +56,17 @@ static void print_result(uint64_t seed, const struct sim_world_result *result)
                (unsigned long long)seed);
 }
 
-static void ended(void *context, uint64_t seed, const struct sim_world_result *result)
+static void record_result(void *context, uint64_t seed, const struct sim_world_result *result)
 {
     struct tally *tally = context;
     tally->steps += result->step_count;
     tally->starts += result->start_count;
-    tally->held_ms += result->lived_ms;
+    tally->held_ms += result->elapsed_ms;
     for (size_t i = 0; i < SIM_RULE_COUNT; i++)
         tally->rules[i] += result->rules[i];
     uint64_t *trace = tally->traces ? &tally->traces[seed - tally->first] : NULL;
     if (tally->is_second && *trace && *trace != result->trace) {
-        printf("sim: seed %llu FAILED: its second life differs from its first\n", (unsigned long long)seed);
+        printf("sim: seed %llu FAILED: the second run differs from the first\n", (unsigned long long)seed);
         tally->differing++;
     }
     if (!tally->is_second)
@@ -74,7 +75,7 @@ static void ended(void *context, uint64_t seed, const struct sim_world_result *r
         *trace = result->failure[0] ? 0 : result->trace;
 }
 
-// Two seeds with one trace would mean that the trace sees nothing.
+// Counts pairs of seeds with the same trace hash. Any such pair means that the hash covers too little.
 static uint64_t count_equal_traces(const struct tally *tally, uint64_t count)
 {
     uint64_t equal = 0;
@@ -97,35 +98,35 @@ static uint64_t count_idle_rules(const struct tally *tally)
     return idle;
 }
 
-static int live_all(struct lives *lives, bool twice)
+static int run_all(struct seed_batch *lives, bool twice)
 {
     struct tally tally = {.first = lives->first};
     uint64_t failed, failed_again = 0, idle = 0;
-    double start_s = lives_seconds_now();
+    double start_s = monotonic_seconds();
     if (twice)
         tally.traces = base_alloc((size_t)lives->count, sizeof *tally.traces);
-    uint64_t done = lives_run(lives, ended, &tally, &failed);
+    uint64_t done = seed_batch_run(lives, record_result, &tally, &failed);
     if (twice) {
         tally.is_second = true;
         if (getenv("SIM_IGNORE_WORDING"))
             setenv("KATYDID_SCRAMBLE", "1", 1);
         lives->count = done;
         lives->seconds *= 10;
-        done += lives_run(lives, ended, &tally, &failed_again);
+        done += seed_batch_run(lives, record_result, &tally, &failed_again);
         tally.differing += count_equal_traces(&tally, lives->count);
         free(tally.traces);
     }
-    double seconds = lives_seconds_now() - start_s;
+    double seconds = monotonic_seconds() - start_s;
     if (done >= RULES_NEED_SEEDS)
         idle = count_idle_rules(&tally);
     if (idle)
-        printf("sim: FAILED: %llu rules were never put to the test\n", (unsigned long long)idle);
-    bool is_well = !failed && !failed_again && !tally.differing && !idle;
+        printf("sim: FAILED: %llu invariants were never exercised\n", (unsigned long long)idle);
+    bool passed = !failed && !failed_again && !tally.differing && !idle;
     printf("sim: %llu seeds, %llu steps, %llu runs, %.1f hours in %.0f s (%.0f times real time), %s\n",
            (unsigned long long)done, (unsigned long long)tally.steps, (unsigned long long)tally.starts,
            (double)tally.held_ms / 3.6e6, seconds, (double)tally.held_ms / 1000 / seconds,
-           is_well ? "all in order" : "NOT in order");
-    return is_well ? 0 : 1;
+           passed ? "passed" : "FAILED");
+    return passed ? 0 : 1;
 }
 
 static void record_trace(void *context, uint64_t seed, const struct sim_world_result *result)
@@ -136,14 +137,14 @@ static void record_trace(void *context, uint64_t seed, const struct sim_world_re
         fprintf(stderr, "sim: seed %llu FAILED: %s\n", (unsigned long long)seed, result->failure);
 }
 
-static int print_traces(struct lives *lives)
+static int print_traces(struct seed_batch *lives)
 {
     struct tally tally = {.first = lives->first};
     uint64_t failed;
     tally.traces = base_alloc((size_t)lives->count, sizeof *tally.traces);
-    lives->goes_on = true;
+    lives->keep_going = true;
     setenv("SIM_QUIET", "1", 1);
-    uint64_t done = lives_run(lives, record_trace, &tally, &failed);
+    uint64_t done = seed_batch_run(lives, record_trace, &tally, &failed);
     for (uint64_t i = 0; i < done; i++)
         printf("%llu %016llx\n", (unsigned long long)(lives->first + i), (unsigned long long)tally.traces[i]);
     free(tally.traces);
@@ -165,7 +166,7 @@ int main(int argc, char **argv)
         {"go-on", no_argument, NULL, 'g'},         {"loud", no_argument, NULL, 'l'},
         {"twice", no_argument, NULL, '2'},         {"traces", no_argument, NULL, 'r'},
         {"scramble", no_argument, NULL, 'x'},      {0}};
-    struct lives lives = {.first = draw_seed(), .count = UINT64_MAX, .seconds = -1, .parallel = 1};
+    struct seed_batch lives = {.first = draw_seed(), .count = UINT64_MAX, .seconds = -1, .parallel = 1};
     bool twice = false, traces = false;
     int option;
     while ((option = getopt_long(argc, argv, "", options, NULL)) != -1) {
@@ -178,7 +179,7 @@ int main(int argc, char **argv)
         else if (option == 'p')
             lives.parallel = (size_t)MAX_OF(atoi(optarg), 1);
         else if (option == 'g')
-            lives.goes_on = true;
+            lives.keep_going = true;
         else if (option == 'l')
             setenv("SIM_LOUD", "1", 1);
         else if (option == '2')
@@ -197,5 +198,5 @@ int main(int argc, char **argv)
     if (lives.seconds < 0)
         lives.seconds = lives.count == UINT64_MAX ? 60 : HUGE_VAL;
     setvbuf(stdout, NULL, _IOLBF, 0);
-    return traces ? print_traces(&lives) : live_all(&lives, twice);
+    return traces ? print_traces(&lives) : run_all(&lives, twice);
 }

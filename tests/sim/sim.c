@@ -31,7 +31,7 @@ struct sim *sim_new(uint64_t seed, size_t node_count, int64_t start_wall_ms)
     sim->fleet = sim_fleet_new(node_count);
     sim->net = sim_net_new(node_count);
     sim->jobs = base_alloc(1, sizeof *sim->jobs);
-    sim->people = base_alloc(1, sizeof *sim->people);
+    sim->clients = base_alloc(1, sizeof *sim->clients);
     sim->check = base_alloc(1, sizeof *sim->check);
     sim->node_count = node_count;
     sim->nodes = base_alloc(node_count, sizeof *sim->nodes);
@@ -46,14 +46,14 @@ void sim_free(struct sim *sim)
         sim_node_free(sim->nodes[i]);
     for (size_t i = 0; i < sim->event_count; i++)
         if (sim->events[i].is_owned)
-            free(sim->events[i].thing);
+            free(sim->events[i].context);
     sim_check_deinit(sim->check);
-    sim_people_deinit(sim->people);
+    sim_clients_deinit(sim->clients);
     sim_jobs_deinit(sim->jobs);
     sim_net_free(sim->net);
     sim_fleet_free(sim->fleet);
     free(sim->check);
-    free(sim->people);
+    free(sim->clients);
     free(sim->jobs);
     free(sim->nodes);
     free(sim->events);
@@ -62,7 +62,7 @@ void sim_free(struct sim *sim)
 
 static bool is_before(const struct sim_event *a, const struct sim_event *b)
 {
-    return a->at_ms != b->at_ms ? a->at_ms < b->at_ms : a->order < b->order;
+    return a->at_ms != b->at_ms ? a->at_ms < b->at_ms : a->sequence < b->sequence;
 }
 
 static void swap(struct sim_event *a, struct sim_event *b)
@@ -72,55 +72,55 @@ static void swap(struct sim_event *a, struct sim_event *b)
     *b = kept;
 }
 
-static void add(struct sim *sim, const struct sim_event *event)
+static void push_event(struct sim *sim, const struct sim_event *event)
 {
     GROW(sim->events, sim->event_count + 1, sim->event_capacity);
     size_t at = sim->event_count++;
     sim->events[at] = *event;
-    sim->events[at].order = sim->order++;
+    sim->events[at].sequence = sim->next_sequence++;
     for (; at > 0 && is_before(&sim->events[at], &sim->events[(at - 1) / 2]); at = (at - 1) / 2)
         swap(&sim->events[at], &sim->events[(at - 1) / 2]);
 }
 
-static struct sim_event take(struct sim *sim)
+static struct sim_event pop_event(struct sim *sim)
 {
     struct sim_event *events = sim->events, first = events[0];
     events[0] = events[--sim->event_count];
-    for (size_t at = 0, least;; at = least) {
+    for (size_t at = 0, smallest;; at = smallest) {
         size_t left = 2 * at + 1;
-        least = at;
+        smallest = at;
         for (size_t child = left; child < sim->event_count && child <= left + 1; child++)
-            if (is_before(&events[child], &events[least]))
-                least = child;
-        if (least == at)
+            if (is_before(&events[child], &events[smallest]))
+                smallest = child;
+        if (smallest == at)
             return first;
-        swap(&events[at], &events[least]);
+        swap(&events[at], &events[smallest]);
     }
 }
 
-void sim_after(struct sim *sim, uint64_t delay_ms, sim_act *act, void *thing, uint64_t number)
+void sim_after(struct sim *sim, uint64_t delay_ms, sim_event_fn *act, void *context, uint64_t number)
 {
     const struct sim_event event = {
-        .at_ms = sim->now_ms + delay_ms, .act = act, .thing = thing, .number = number};
-    add(sim, &event);
+        .at_ms = sim->now_ms + delay_ms, .callback = act, .context = context, .number = number};
+    push_event(sim, &event);
 }
 
-void sim_after_owned(struct sim *sim, uint64_t delay_ms, sim_act *act, void *thing)
+void sim_after_owned(struct sim *sim, uint64_t delay_ms, sim_event_fn *act, void *context)
 {
     const struct sim_event event = {
-        .at_ms = sim->now_ms + delay_ms, .act = act, .thing = thing, .is_owned = true};
-    add(sim, &event);
+        .at_ms = sim->now_ms + delay_ms, .callback = act, .context = context, .is_owned = true};
+    push_event(sim, &event);
 }
 
-bool sim_happens(struct sim *sim)
+bool sim_step(struct sim *sim)
 {
     if (sim->failure[0] || !sim->event_count)
         return false;
-    struct sim_event event = take(sim);
+    struct sim_event event = pop_event(sim);
     sim->now_ms = event.at_ms;
-    event.act(sim, event.thing, event.number);
+    event.callback(sim, event.context, event.number);
     if (event.is_owned)
-        free(event.thing);
+        free(event.context);
     return true;
 }
 
@@ -131,16 +131,16 @@ static bool never(struct sim *sim, void *context)
     return false;
 }
 
-bool sim_run_until(struct sim *sim, bool (*is_so)(struct sim *sim, void *context), void *context,
+bool sim_run_until(struct sim *sim, bool (*predicate)(struct sim *sim, void *context), void *context,
                    uint64_t within_ms)
 {
     uint64_t end_ms = sim->now_ms + within_ms;
     while (!sim->failure[0]) {
-        if (is_so(sim, context))
+        if (predicate(sim, context))
             return true;
         if (!sim->event_count || sim->events[0].at_ms > end_ms)
             break;
-        sim_happens(sim);
+        sim_step(sim);
     }
     if (!sim->failure[0])
         sim->now_ms = end_ms;
@@ -199,7 +199,7 @@ void sim_time_text(int64_t wall_ms, char *out)
     snprintf(out + size, 32 - size, ".%03d", (int)(wall_ms % 1000));
 }
 
-static void tell(const struct sim *sim, const char *text)
+static void print_line(const struct sim *sim, const char *text)
 {
     char time[32];
     sim_time_text(sim_wall_ms(sim), time);
@@ -216,10 +216,10 @@ void sim_fail(struct sim *sim, const char *format, ...)
     vsnprintf(sim->failure, sizeof sim->failure, format, arguments);
     va_end(arguments);
     if (!getenv("SIM_QUIET"))
-        tell(sim, sim->failure);
+        print_line(sim, sim->failure);
 }
 
-void sim_say(struct sim *sim, const char *format, ...)
+void sim_log(struct sim *sim, const char *format, ...)
 {
     if (!sim->is_loud)
         return;
@@ -228,5 +228,5 @@ void sim_say(struct sim *sim, const char *format, ...)
     va_start(arguments, format);
     vsnprintf(text, sizeof text, format, arguments);
     va_end(arguments);
-    tell(sim, text);
+    print_line(sim, text);
 }

@@ -29,14 +29,14 @@
 #include <string.h>
 
 enum {
-    UNEASY_MS = 60 * 1000, // so long after a cut or a stop things may still happen twice
-    START_MS = 1000,       // so long a START may be on its way
-    ASTRAY_MS = 3000,      // so long what was claimed by another time may be started
+    DISTURBED_MS = 60 * 1000, // duplicates are tolerated for this long after a fault
+    START_MS = 1000,          // maximum delivery time of a START frame
+    STEP_GRACE_MS = 3000,     // runs claimed before a clock step may start this long after it
 };
 
 void sim_check_deinit(struct sim_check *check)
 {
-    free(check->lies);
+    free(check->forgeries);
     free(check->starts);
     free(check->holds);
     sim_heard_deinit(&check->heard);
@@ -48,45 +48,46 @@ void sim_check_booted(struct sim *sim, struct sim_node *node)
     sim_heard_up(sim, node);
 }
 
-void sim_check_ceased(struct sim *sim, struct sim_node *node)
+void sim_check_exited(struct sim *sim, struct sim_node *node)
 {
     sim_heard_down(sim, node);
 }
 
-void sim_check_uneasy(struct sim *sim)
+void sim_check_disturbed(struct sim *sim)
 {
-    sim->check->uneasy_ms = sim->now_ms;
+    sim->check->disturbed_ms = sim->now_ms;
 }
 
 void sim_check_restored(struct sim *sim, const struct sim_node *node)
 {
     for (size_t at = node->index; at < sim->check->hold_count; at += sim->node_count)
-        sim->check->holds[at] = (struct sim_hold){0};
-    for (size_t i = 0; i < sim->check->start_count; i++) // now nothing there tells of it
+        sim->check->holds[at] = (struct sim_ownership){0};
+    for (size_t i = 0; i < sim->check->start_count; i++) // the node has no record of these runs any more
         sim->check->starts[i].is_lost |=
             sim->check->starts[i].node == node->index && sim->check->starts[i].is_forgotten;
-    sim_check_uneasy(sim);
+    sim_check_disturbed(sim);
 }
 
-void sim_check_copied(struct sim *sim, const struct sim_node *copy, const struct sim_node *of)
+void sim_check_cloned(struct sim *sim, const struct sim_node *copy, const struct sim_node *of)
 {
-    struct sim_hold *holds = sim->check->holds;
+    struct sim_ownership *holds = sim->check->holds;
     for (size_t first = 0; first < sim->check->hold_count; first += sim->node_count) {
-        const struct sim_hold *hold = &holds[first + of->index];
-        holds[first + copy->index] = (struct sim_hold){.life = hold->life, .floor = hold->floor};
+        const struct sim_ownership *hold = &holds[first + of->index];
+        holds[first + copy->index] =
+            (struct sim_ownership){.incarnation = hold->incarnation, .promised = hold->promised};
     }
 }
 
-// --- who has taken what (rules 6 and 7) ---
+// --- ownership (rules 6 and 7) ---
 
-static struct sim_hold *hold_of(struct sim *sim, const char *job, size_t node)
+static struct sim_ownership *hold_of(struct sim *sim, const char *job, size_t node)
 {
     struct sim_check *check = sim->check;
     size_t wanted = sim->jobs->name_count * sim->node_count, name = 0;
     if (check->hold_count < wanted) {
         check->holds = base_resize(check->holds, wanted, sizeof *check->holds);
         for (; check->hold_count < wanted; check->hold_count++)
-            check->holds[check->hold_count] = (struct sim_hold){0};
+            check->holds[check->hold_count] = (struct sim_ownership){0};
     }
     while (name < sim->jobs->name_count && strcmp(sim->jobs->names[name].full, job) != 0)
         name++;
@@ -95,11 +96,11 @@ static struct sim_hold *hold_of(struct sim *sim, const char *job, size_t node)
 
 bool sim_check_has_owned_since(struct sim *sim, const char *job, size_t node, uint64_t since_ms)
 {
-    const struct sim_hold *hold = hold_of(sim, job, node);
+    const struct sim_ownership *hold = hold_of(sim, job, node);
     return hold && (hold->is_owner || hold->lost_ms > since_ms);
 }
 
-// Of its own, so that a mistake in the one that is checked shows.
+// Compares two epochs. Does not use the core's comparison, so that a bug there is detected.
 static int compare_epochs(const struct ledger_epoch *a, const struct ledger_epoch *b)
 {
     if (a->number != b->number)
@@ -113,7 +114,7 @@ static size_t index_of(const struct sim *sim, const struct node_id *id)
     return node ? node->index : SIZE_MAX;
 }
 
-static void note_asked(struct sim *sim, const struct job *job, struct sim_hold *hold)
+static void track_takeover(struct sim *sim, const struct job *job, struct sim_ownership *hold)
 {
     if (compare_epochs(&hold->epoch, &job->tenure.epoch) != 0) {
         hold->asked = hold->answered = 0;
@@ -128,84 +129,84 @@ static void note_asked(struct sim *sim, const struct job *job, struct sim_hold *
     }
 }
 
-// Nobody waited for it, also when the news that it lives came in this very step.
-static bool was_gone(const struct core *core, const struct node_id *id)
+// Returns whether the core considers the node dead, or changed that node's state during this step.
+static bool was_dead(const struct core *core, const struct node_id *id)
 {
     const struct members_node *member = gossip_find(core->fleet.gossip, id);
     return fleet_is_gone(&core->fleet, id) || (member && member->state_ms == core->self.now_ms);
 }
 
-// Whoever answered this take has promised it: all that were asked and do not count as dead. With a disk that
-// keeps nothing a promise ends with the process, and until then nothing is claimed there: also when it was
-// mended while the take went on, or put back as it was before. While two machines spoke as one node, either
-// may have promised it, and who stands aside answers nobody.
-static void note_take(struct sim *sim, struct sim_node *node, const struct job *job, struct sim_hold *hold)
+// Records a completed takeover as a promise by every node that answered, or that was asked and is not dead.
+// Exempt are nodes that cannot keep a promise: those whose disk is broken, or was repaired or restored during
+// the takeover, passive clones, and nodes with an active clone (either machine may have answered).
+static void record_takeover(struct sim *sim, struct sim_node *node, const struct job *job,
+                            struct sim_ownership *hold)
 {
     uint64_t asked = hold->asked, answered = hold->answered;
     bool was_asked = compare_epochs(&hold->epoch, &job->tenure.epoch) == 0;
     hold->process = node->process;
     hold->taken_ms = sim->now_ms;
     for (size_t i = 0; was_asked && i < MIN_OF(sim->node_count, (size_t)64); i++) {
-        bool is_gone = was_gone(node->core, &sim->fleet->identities[i].id);
+        bool is_gone = was_dead(node->core, &sim->fleet->identities[i].id);
         if (!(answered >> i & 1) && (!(asked >> i & 1) || is_gone))
             continue;
-        struct sim_hold *promise = hold_of(sim, job->name, i);
+        struct sim_ownership *promise = hold_of(sim, job->name, i);
         const struct sim_disk *disk = &sim->nodes[i]->disk;
-        uint64_t changed_ms = MAX_OF(disk->changed_ms, sim->nodes[i]->twice_ms);
-        if (i != node->index && (disk->is_broken || sim_twin_is_aside(sim->nodes[i]) ||
+        uint64_t changed_ms = MAX_OF(disk->changed_ms, sim->nodes[i]->cloned_ms);
+        if (i != node->index && (disk->is_broken || sim_twin_is_passive(sim->nodes[i]) ||
                                  (changed_ms && changed_ms >= hold->asked_ms)))
             continue;
-        if (promise->life != job->life)
-            *promise = (struct sim_hold){.life = job->life};
-        if (compare_epochs(&job->tenure.epoch, &promise->floor) > 0)
-            promise->floor = job->tenure.epoch;
+        if (promise->incarnation != job->life)
+            *promise = (struct sim_ownership){.incarnation = job->life};
+        if (compare_epochs(&job->tenure.epoch, &promise->promised) > 0)
+            promise->promised = job->tenure.epoch;
     }
 }
 
-static void follow_job(struct sim *sim, struct sim_node *node, const struct job *job)
+static void track_job(struct sim *sim, struct sim_node *node, const struct job *job)
 {
-    struct sim_hold *hold = hold_of(sim, job->name, node->index);
+    struct sim_ownership *hold = hold_of(sim, job->name, node->index);
     if (!hold || !job->row || job->spec.is_per_node)
         return;
-    if (job->life > hold->life)
-        *hold = (struct sim_hold){.life = job->life};
-    if (job->life != hold->life)
+    if (job->life > hold->incarnation)
+        *hold = (struct sim_ownership){.incarnation = job->life};
+    if (job->life != hold->incarnation)
         return;
     bool is_owner = job->tenure.role == TENURE_OWNER;
     if (is_owner && (!hold->is_owner || hold->process != node->process ||
                      compare_epochs(&hold->epoch, &job->tenure.epoch) != 0))
-        note_take(sim, node, job, hold);
+        record_takeover(sim, node, job, hold);
     else if (job->tenure.role == TENURE_TAKING)
-        note_asked(sim, job, hold);
+        track_takeover(sim, job, hold);
     if (hold->is_owner && !is_owner)
         hold->lost_ms = sim->now_ms;
     hold->is_owner = is_owner;
     hold->epoch = job->tenure.epoch;
-    if (hold->floor.number &&
-        !sim_rule(sim, SIM_RULE_PROMISED, compare_epochs(&job->tenure.promised, &hold->floor) >= 0))
-        sim_fail(sim, "%s promised epoch %llu of %s to somebody and knows only of %llu", node->identity->name,
-                 (unsigned long long)hold->floor.number, job->name,
+    if (hold->promised.number &&
+        !sim_rule(sim, SIM_RULE_PROMISED, compare_epochs(&job->tenure.promised, &hold->promised) >= 0))
+        sim_fail(sim, "%s promised epoch %llu of %s, but remembers only epoch %llu", node->identity->name,
+                 (unsigned long long)hold->promised.number, job->name,
                  (unsigned long long)job->tenure.promised.number);
 }
 
-enum { FOLLOWED_MAX = 32 }; // of a story with more jobs, not every step is looked at
+enum { TRACKED_MAX = 32 }; // ownership is not tracked in scenarios with more jobs
 
-// Counted, so that it is the same on every machine: a score costs about half a microsecond on a fast one, a
-// signature sixty.
+// Work limits per step, as counts so that they do not depend on the host. On a fast host a ranking score
+// takes about 0.5 microseconds and a signature 60.
 enum { STEP_SCORES_MAX = 50000, STEP_SIGNATURES_MAX = 1000 };
 
-static void note_twins(struct sim *sim, struct sim_node *node)
+static void track_clones(struct sim *sim, struct sim_node *node)
 {
     sim_twin_stepped(node);
     if (sim_twin_is_unsettled(node))
-        sim->check->twice_ms = node->twice_ms = node->twin->twice_ms = sim->now_ms;
+        sim->check->cloned_ms = node->cloned_ms = node->clone->cloned_ms = sim->now_ms;
 }
 
 void sim_check_stepped(struct sim *sim, struct sim_node *node)
 {
     if (!node->core)
         return;
-    note_twins(sim, node);
+    track_clones(sim, node);
     sim_queue_stepped(node);
     sim_group_stepped(node);
     const struct effort *effort = &node->core->self.effort;
@@ -215,19 +216,19 @@ void sim_check_stepped(struct sim *sim, struct sim_node *node)
         sim_fail(sim, "%s ranks %llu nodes and verifies %llu signatures in one step", node->identity->name,
                  (unsigned long long)effort->scores, (unsigned long long)effort->signatures);
     if (node->core->jobs.count > sim->jobs->name_count)
-        sim_fail(sim, "%s has jobs nobody defined", node->identity->name);
+        sim_fail(sim, "%s has jobs that were never defined", node->identity->name);
     for (size_t i = 0;
-         node->core->self.is_ready && node->core->jobs.count <= FOLLOWED_MAX && i < node->core->jobs.count;
+         node->core->self.is_ready && node->core->jobs.count <= TRACKED_MAX && i < node->core->jobs.count;
          i++)
-        follow_job(sim, node, node->core->jobs.items[i]);
+        track_job(sim, node, node->core->jobs.items[i]);
 }
 
-// NULL: it was not handed over.
-static const struct known_attempt *find_told(const struct sim_node *node, const struct job *job,
-                                             const struct run_id *id)
+// Returns the attempt if another node dispatched it to this one, or NULL.
+static const struct known_attempt *find_dispatched(const struct sim_node *node, const struct job *job,
+                                                   const struct run_id *id)
 {
     const struct run *run = runs_find(&node->core->runs, id);
-    const struct known_due *due = run ? known_find(&job->known, &run->key) : NULL;
+    const struct known_due *due = run ? known_find(&job->attempts, &run->key) : NULL;
     const struct known_attempt *attempt = due ? known_find_attempt(due, id) : NULL;
     return attempt && attempt->epoch.number && !node_id_equal(&attempt->epoch.node, &node->identity->id)
                ? attempt
@@ -237,35 +238,38 @@ static const struct known_attempt *find_told(const struct sim_node *node, const 
 static void check_owner(struct sim *sim, struct sim_node *node, const char *name, const struct run_id *run)
 {
     const struct job *job = jobs_find(&node->core->jobs, name);
-    struct sim_hold *hold = hold_of(sim, name, node->index);
-    if (!job || !job->row || job->spec.is_per_node || !hold || node->core->jobs.count > FOLLOWED_MAX)
+    struct sim_ownership *hold = hold_of(sim, name, node->index);
+    if (!job || !job->row || job->spec.is_per_node || !hold || node->core->jobs.count > TRACKED_MAX)
         return;
-    const struct known_attempt *told = find_told(node, job, run);
-    bool is_again = run_id_equal(run, &hold->asked_run); // the take was answered with it as running
+    const struct known_attempt *remote = find_dispatched(node, job, run);
+    // The takeover reply already listed this run as running
+    bool is_again = run_id_equal(run, &hold->asked_run);
     hold->asked_run = *run;
-    if (told && !sim_rule(sim, SIM_RULE_TOLD, is_again || compare_epochs(&told->epoch, &hold->floor) >= 0))
-        sim_fail(sim, "%s asks for %s as told under epoch %llu, and has promised %llu to somebody",
-                 node->identity->name, name, (unsigned long long)told->epoch.number,
-                 (unsigned long long)hold->floor.number);
-    if (told || (is_again && job->tenure.is_told))
+    if (remote &&
+        !sim_rule(sim, SIM_RULE_DISPATCH, is_again || compare_epochs(&remote->epoch, &hold->promised) >= 0))
+        sim_fail(sim, "%s requests %s, dispatched in epoch %llu, after promising epoch %llu",
+                 node->identity->name, name, (unsigned long long)remote->epoch.number,
+                 (unsigned long long)hold->promised.number);
+    if (remote || (is_again && job->tenure.is_executor))
         return;
-    // It may give the job up in the very step that starts a run; whoever takes it is told of that.
+    // A node may lose ownership in the same step that starts a run. The new owner is informed of that run.
     bool is_owner = hold->is_owner || hold->lost_ms == sim->now_ms;
-    if (!sim_rule(sim, SIM_RULE_TAKEN,
+    if (!sim_rule(sim, SIM_RULE_TAKEOVER,
                   is_owner && hold->process == node->process && hold->taken_ms >= node->gap_end_ms))
-        sim_fail(sim, "%s asks for %s, which it has not taken since it began, or since it stood still",
+        sim_fail(sim, "%s requests %s without a takeover since its last restart or suspension",
                  node->identity->name, name);
-    if (!sim_rule(sim, SIM_RULE_GIVEN_UP, compare_epochs(&job->tenure.epoch, &hold->floor) >= 0))
-        sim_fail(sim, "%s asks for %s under epoch %llu, but promised %llu to somebody", node->identity->name,
-                 name, (unsigned long long)job->tenure.epoch.number, (unsigned long long)hold->floor.number);
+    if (!sim_rule(sim, SIM_RULE_GIVEN_UP, compare_epochs(&job->tenure.epoch, &hold->promised) >= 0))
+        sim_fail(sim, "%s requests %s in epoch %llu after promising epoch %llu", node->identity->name, name,
+                 (unsigned long long)job->tenure.epoch.number, (unsigned long long)hold->promised.number);
 }
 
-// --- what is asked for, denied and started ---
+// --- start requests, denials and starts ---
 
-// Its clock shows a time the oracle has no due times of, or did a moment ago.
-static bool is_astray(const struct sim_node *node)
+// Returns whether the node's clock is outside the range that the oracle covers, or was stepped just now.
+static bool is_clock_off(const struct sim_node *node)
 {
-    return llabs(node->wall_offset_ms) > CLOCK_FAR_MS || node->sim->now_ms < node->clock_set_ms + ASTRAY_MS;
+    return llabs(node->wall_offset_ms) > CLOCK_FAR_MS ||
+           node->sim->now_ms < node->clock_set_ms + STEP_GRACE_MS;
 }
 
 static const char *text_of(int64_t wall_ms, char out[32])
@@ -274,8 +278,8 @@ static const char *text_of(int64_t wall_ms, char out[32])
     return out;
 }
 
-// Why a node that knows what it knows must not start this; NULL: it may.
-static const char *why_not(const struct core *core, const char *job, const struct hash *definition)
+// Returns why the core must not start this definition, given what it knows, or NULL if it may.
+static const char *refusal_reason(const struct core *core, const char *job, const struct hash *definition)
 {
     const struct table_job *row = jobs_row(&core->jobs, job);
     if (!row || !row->active || row->life % 2 == 0)
@@ -290,7 +294,7 @@ static bool is_backfill(const struct frame_start *start)
     return start->due_ms && !hash_is_zero(&start->cause_record);
 }
 
-void sim_check_asked(struct sim *sim, struct sim_node *node, const struct frame *frame)
+void sim_check_requested(struct sim *sim, struct sim_node *node, const struct frame *frame)
 {
     const struct frame_start *start = &frame->start;
     const struct sim_version *version = sim_jobs_version_of(sim, &start->definition);
@@ -299,51 +303,51 @@ void sim_check_asked(struct sim *sim, struct sim_node *node, const struct frame 
     node->asked_ms = sim_node_wall_ms(node);
     sim_trace_u64(sim, (uint64_t)start->due_ms);
     if (!sim_rule(sim, SIM_RULE_SIGNED, version != NULL)) {
-        sim_fail(sim, "%s asks for a job nobody signed", node->identity->name);
+        sim_fail(sim, "%s requests a job that was never signed", node->identity->name);
         return;
     }
     if (!sim_rule(sim, SIM_RULE_EARLY, start->due_ms <= sim_node_wall_ms(node) + start->clock_offset_ms))
-        sim_fail(sim, "%s asks for %s before its due time %s", node->identity->name, version->job,
+        sim_fail(sim, "%s requests %s before its due time %s", node->identity->name, version->job,
                  text_of(start->due_ms, due));
-    if (start->trigger != FRAME_TRIGGER_ORDER && !is_astray(node) &&
+    if (start->trigger != FRAME_TRIGGER_MANUAL && !is_clock_off(node) &&
         (start->due_ms || hash_is_zero(&start->cause_record)) &&
         !sim_rule(sim, SIM_RULE_DUE,
                   is_backfill(start) ? sim_jobs_was_due(sim, &start->definition, start->due_ms)
                                      : sim_jobs_is_due(sim, &start->definition, start->due_ms)))
-        sim_fail(sim, "%s asks for %s at %s, which is no due time", node->identity->name, version->job,
+        sim_fail(sim, "%s requests %s at %s, which is not a due time", node->identity->name, version->job,
                  text_of(start->due_ms, due));
-    if (start->trigger != FRAME_TRIGGER_ORDER && !is_backfill(start) &&
+    if (start->trigger != FRAME_TRIGGER_MANUAL && !is_backfill(start) &&
         !sim_rule(sim, SIM_RULE_DUE, !sim_jobs_is_blacked_out(version, start->due_ms)))
-        sim_fail(sim, "%s asks for %s at %s, in a blackout", node->identity->name, version->job,
+        sim_fail(sim, "%s requests %s at %s, during a blackout", node->identity->name, version->job,
                  text_of(start->due_ms, due));
-    if (!sim_rule(sim, SIM_RULE_ASIDE, !sim_twin_is_aside(node)))
-        sim_fail(sim, "machine %zu asks for %s, but it stands aside as a copy of %s", node->index + 1,
+    if (!sim_rule(sim, SIM_RULE_PASSIVE, !sim_twin_is_passive(node)))
+        sim_fail(sim, "machine %zu requests %s although it is a passive clone of %s", node->index + 1,
                  version->job, node->identity->name);
     check_owner(sim, node, version->job, &frame->run);
-    const char *reason = why_not(node->core, version->job, &start->definition);
+    const char *reason = refusal_reason(node->core, version->job, &start->definition);
     if (!sim_rule(sim, SIM_RULE_ALLOWED, !reason))
-        sim_fail(sim, "%s asks for %s, due %s, attempt %u, which it knows to be %s", node->identity->name,
+        sim_fail(sim, "%s requests %s, due %s, attempt %u, which it knows to be %s", node->identity->name,
                  version->job, text_of(start->due_ms, due), start->attempt, reason);
 }
 
-static bool is_in_force(const struct table_job *row, const struct hash *definition)
+static bool is_active(const struct table_job *row, const struct hash *definition)
 {
     return row && row->active && hash_equal(&row->active->id.hash, definition);
 }
 
-// The core or its runner knows of another definition: an edit crossed the START on its way, or was lost in a
-// power cut by the one and not by the other.
+// Returns whether the core or the runner has a different definition than the denied START. This happens when
+// an edit races with the START, or when only one of the two loses the edit in a power cut.
 static bool is_edited(const struct sim_node *node, const struct frame *denied,
                       const struct sim_version *version)
 {
     const struct hash *definition = &denied->start.definition;
     const char *name = version ? strchr(version->job, '/') + 1 : "";
     return version && node->core &&
-           (!is_in_force(jobs_row(&node->core->jobs, version->job), definition) ||
-            !is_in_force(table_find_job(&node->runner.floors, "main", name), definition));
+           (!is_active(jobs_row(&node->core->jobs, version->job), definition) ||
+            !is_active(table_find_job(&node->runner.table, "main", name), definition));
 }
 
-// It was asked for within its window, which closed before the runner looked.
+// Returns whether the start was requested within its window, but reached the runner after the window closed.
 static bool has_just_closed(const struct sim_node *node, const struct frame *denied)
 {
     const struct run *run = node->core ? runs_find(&node->core->runs, &denied->run) : NULL;
@@ -356,25 +360,25 @@ void sim_check_denied(struct sim *sim, struct sim_node *node, const struct frame
 {
     const struct sim_version *version = sim_jobs_version_of(sim, &denied->start.definition);
     char due[32];
-    sim_say(sim, "the runner of %s denies %s, due %s, by rule %u: %s", node->identity->name,
+    sim_log(sim, "the runner of %s denies %s, due %s, by rule %u: %s", node->identity->name,
             version ? version->job : "a job", text_of(denied->start.due_ms, due), denied->rule,
             reason_text(denied->reason).text);
-    // Who starts in a false time may not find on its disk what its runner remembers (rule 5), and who comes
-    // to believe that of others finds a retry too late.
-    bool is_unborn =
+    // After a clock jump, the runner may remember a start that the node's database does not have (rule 5). A
+    // node that adopts wrong fleet time may also request a retry too late.
+    bool is_clock_jump =
         sim->check->is_time_unknown && (denied->rule == 5 || denied->start.clock_offset_ms ||
                                         denied->start.due_ms > sim_wall_ms(sim) + CLOCK_AHEAD_MS);
-    bool is_of_substance = denied->rule != 0 && node->clock_set_ms < sim->now_ms && !node->has_forgotten &&
-                           !is_unborn && !is_astray(node) && !is_edited(node, denied, version) &&
-                           !has_just_closed(node, denied);
-    sim->check->denied_count += is_of_substance;
-    if (!sim_rule(sim, SIM_RULE_DENIED, !is_of_substance || sim->check->allows_denials))
+    bool is_violation = denied->rule != 0 && node->clock_set_ms < sim->now_ms && !node->has_lost_data &&
+                        !is_clock_jump && !is_clock_off(node) && !is_edited(node, denied, version) &&
+                        !has_just_closed(node, denied);
+    sim->check->denied_count += is_violation;
+    if (!sim_rule(sim, SIM_RULE_DENIED, !is_violation || sim->check->allows_denials))
         sim_fail(sim, "the runner of %s denies %s, due %s, attempt %u, by rule %u: %s", node->identity->name,
                  version ? version->job : "a job", text_of(denied->start.due_ms, due), denied->start.attempt,
                  denied->rule, reason_text(denied->reason).text);
 }
 
-// Its network process died before it had the end on disk, or nobody had the time to tell this node.
+// Returns whether `node` cannot know the run's result, because it was never stored or had no time to arrive.
 static bool is_end_unknown(const struct sim *sim, const struct sim_start *start, size_t node)
 {
     const struct sim_node *from = sim->nodes[start->node];
@@ -383,26 +387,26 @@ static bool is_end_unknown(const struct sim *sim, const struct sim_start *start,
            (node != start->node && !sim_heard_end(sim, start, node));
 }
 
-bool sim_check_was_false(const struct sim *sim, const struct sim_start *start)
+bool sim_check_was_early(const struct sim *sim, const struct sim_start *start)
 {
     return start->due_ms > sim->start_wall_ms + (int64_t)start->started_ms + CLOCK_AHEAD_MS;
 }
 
-// Was it right to begin this due time again, after that start?
+// Returns whether starting the same due time again as `later` was correct after `earlier`.
 static bool is_justified(const struct sim *sim, const struct sim_start *earlier,
                          const struct sim_start *later)
 {
     if (earlier->is_lost)
         return true;
-    if (earlier->status == LEDGER_OPEN) // its runner lives; its network process did not
-        return sim_heard_nothing_of(sim, earlier->node, earlier->started_ms);
+    if (earlier->status == LEDGER_OPEN) // the runner is alive, but its network process may have seemed dead
+        return sim_heard_was_down(sim, earlier->node, earlier->started_ms);
     if (is_end_unknown(sim, earlier, later->node))
         return true;
     return (earlier->status != LEDGER_OK || earlier->is_judged) && later->attempt > earlier->attempt;
 }
 
-// Whoever is up had a disk that kept nothing then, and has begun anew since.
-static bool does_nobody_know(const struct sim *sim, const struct sim_start *start)
+// Returns whether every running node has had its disk replaced since the start, and so has no record of it.
+static bool is_lost_everywhere(const struct sim *sim, const struct sim_start *start)
 {
     for (size_t i = 0; i < sim->node_count; i++) {
         const struct sim_disk *disk = &sim->nodes[i]->disk;
@@ -412,41 +416,41 @@ static bool does_nobody_know(const struct sim *sim, const struct sim_start *star
     return true;
 }
 
-static void compare(struct sim *sim, const struct sim_start *earlier, const struct sim_start *later)
+static void check_duplicate(struct sim *sim, const struct sim_start *earlier, const struct sim_start *later)
 {
     char due[32];
-    if (sim_check_was_false(sim, earlier)) // it is undone, and may be false once more
+    if (sim_check_was_early(sim, earlier)) // an early run is undone, so its due time may run again
         return;
     bool is_live = earlier->status == LEDGER_OPEN && !earlier->is_lost;
     bool is_same = earlier->node == later->node && node_id_equal(&earlier->id, &later->id);
     if (is_same && !sim_rule(sim, SIM_RULE_RUNNING, !is_live))
-        sim_fail(sim, "n%zu starts %s, due %s, while a run of it lives there", later->node + 1, later->job,
-                 text_of(later->due_ms, due));
-    // Told that its clock is wrong, a runner takes starts by another clock for too early (seen.h).
+        sim_fail(sim, "n%zu starts %s, due %s, while that run is still alive there", later->node + 1,
+                 later->job, text_of(later->due_ms, due));
+    // After a clock correction, the runner discards starts made by the other clock as too early (seen.h).
     bool is_misjudged =
-        (earlier->is_by_others || later->is_by_others) && sim->nodes[later->node]->has_forgotten;
+        (earlier->uses_fleet_time || later->uses_fleet_time) && sim->nodes[later->node]->has_lost_data;
     if (is_same && !sim_rule(sim, SIM_RULE_ATTEMPT,
                              earlier->attempt != later->attempt || earlier->is_lost || is_misjudged))
         sim_fail(sim, "n%zu starts attempt %u of %s, due %s, twice", later->node + 1, later->attempt,
                  later->job, text_of(later->due_ms, due));
-    // Whose disk broke may know of nobody else when it starts: it goes on alone, until it is called.
+    // A node that lost its disk may know no peers when it starts, and works alone until one contacts it.
     const struct sim_node *by = sim->nodes[later->node];
-    bool is_new_here = by->has_forgotten && sim->now_ms - by->up_ms < START_MS;
-    // While two machines speak as one node, whatever that node does happens twice; no longer.
-    bool is_uneasy = sim->net->loss || is_new_here || does_nobody_know(sim, earlier) ||
-                     sim->check->uneasy_ms + UNEASY_MS >= earlier->started_ms ||
-                     (sim->check->twice_ms && sim->check->twice_ms + START_MS >= earlier->started_ms);
-    if (!sim_rule(sim, SIM_RULE_DOUBLED,
-                  is_justified(sim, earlier, later) || is_uneasy || !sim->check->is_strict))
-        sim_fail(sim,
-                 "n%zu starts %s, due %s, attempt %u, which n%zu had started as attempt %u, while all hear "
-                 "each other",
-                 later->node + 1, later->job, text_of(later->due_ms, due), later->attempt, earlier->node + 1,
-                 earlier->attempt);
+    bool is_new_here = by->has_lost_data && sim->now_ms - by->up_ms < START_MS;
+    // Duplicates are expected while two machines act as one node, but not afterwards.
+    bool is_disturbed = sim->net->loss || is_new_here || is_lost_everywhere(sim, earlier) ||
+                        sim->check->disturbed_ms + DISTURBED_MS >= earlier->started_ms ||
+                        (sim->check->cloned_ms && sim->check->cloned_ms + START_MS >= earlier->started_ms);
+    if (!sim_rule(sim, SIM_RULE_DUPLICATE,
+                  is_justified(sim, earlier, later) || is_disturbed || !sim->check->is_strict))
+        sim_fail(
+            sim,
+            "n%zu starts %s, due %s, attempt %u, which n%zu started as attempt %u, with all nodes connected",
+            later->node + 1, later->job, text_of(later->due_ms, due), later->attempt, earlier->node + 1,
+            earlier->attempt);
     if (is_justified(sim, earlier, later))
         return;
-    sim->check->double_count++;
-    sim_say(sim, "doubled: %s, due %s, on n%zu and n%zu", later->job, text_of(later->due_ms, due),
+    sim->check->duplicate_count++;
+    sim_log(sim, "duplicate: %s, due %s, on n%zu and n%zu", later->job, text_of(later->due_ms, due),
             earlier->node + 1, later->node + 1);
 }
 
@@ -467,17 +471,17 @@ void sim_check_started(struct sim *sim, struct sim_node *node, const struct sim_
                                 .node = node->index,
                                 .id = node->identity->id,
                                 .generation = run->start.generation,
-                                .is_by_others = run->start.clock_offset_ms != 0,
+                                .uses_fleet_time = run->start.clock_offset_ms != 0,
                                 .started_wall_ms = run->started_wall_ms,
                                 .started_ms = run->started_ms};
     snprintf(start->job, sizeof start->job, "%s", occurrence->job);
     sim_trace(sim, run->id.b, sizeof run->id.b);
-    sim_say(sim, "%s: starts %s, due %s, attempt %u, of %02x%02x%02x%02x", node->identity->name, start->job,
+    sim_log(sim, "%s: starts %s, due %s, attempt %u, of %02x%02x%02x%02x", node->identity->name, start->job,
             text_of(start->due_ms, due), start->attempt, start->occurrence.b[0], start->occurrence.b[1],
             start->occurrence.b[2], start->occurrence.b[3]);
     for (size_t i = 0; i < check->start_count; i++)
         if (hash_equal(&check->starts[i].occurrence, &start->occurrence))
-            compare(sim, &check->starts[i], start);
+            check_duplicate(sim, &check->starts[i], start);
     check->start_count++;
 }
 
@@ -489,7 +493,7 @@ const struct sim_start *sim_check_find_start(const struct sim *sim, const struct
     return NULL;
 }
 
-// What ran on this machine. The journal of a copy tells of runs that were the other's.
+// Returns the start of `run` if it ran on this machine. A clone's journal also lists the original's runs.
 static struct sim_start *find(struct sim *sim, const struct sim_node *node, const struct run_id *run)
 {
     for (size_t i = sim->check->start_count; i-- > 0;)
@@ -511,9 +515,10 @@ const struct sim_start *sim_check_last_start(const struct sim *sim, const char *
 void sim_check_ended(struct sim *sim, struct sim_node *node, const struct sim_run *run)
 {
     struct sim_start *start = find(sim, node, &run->id);
-    if (!start || start->status != LEDGER_OPEN) // a runner that forgot tells of it once more
+    // A runner may report the same end twice after losing its journal
+    if (!start || start->status != LEDGER_OPEN)
         return;
-    sim_say(sim, "%s: %s, due %lld, ended %s", node->identity->name, start->job, (long long)start->due_ms,
+    sim_log(sim, "%s: %s, due %lld, ended %s", node->identity->name, start->job, (long long)start->due_ms,
             ledger_status_text(run->ended.status));
     start->status = run->ended.status;
     start->ended_ms = sim->now_ms;

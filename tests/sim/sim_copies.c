@@ -16,7 +16,7 @@ static const char items_of[] = "SELECT kind, version, trigger, target, first, la
 #define SAME_ITEM                                                                                            \
     "SELECT 1 FROM item WHERE job = ?1 AND kind = ?2 AND version = ?3 AND trigger = ?4 AND target = ?5"      \
     " AND status = ?8 AND life = ?9"
-// Another disk may have it as a part of a range. What has a cause has no due time of its own.
+// A replica may store the due time as part of a range. Triggered runs have no due time and match by cause.
 static const char same_due[] = SAME_ITEM " AND first <= ?6 AND last >= ?7 AND cause IS NULL LIMIT 1";
 static const char same_cause[] = SAME_ITEM " AND cause = ?10 LIMIT 1";
 
@@ -29,31 +29,33 @@ static sqlite3_stmt *prepare(const struct sim_node *node, const char *text, cons
     return statement;
 }
 
-// What one node takes for false when it comes another may not, by its own clock.
-static bool is_of_liar(const struct sim *sim, sqlite3_stmt *item)
+// Returns whether a malicious node signed the item. Nodes may disagree on rejecting it, as their clocks
+// differ.
+static bool is_forged(const struct sim *sim, sqlite3_stmt *item)
 {
     const void *signer = sqlite3_column_blob(item, 9);
     for (size_t i = 0; i < sim->node_count; i++)
-        if (sim->nodes[i]->lies && memcmp(signer, &sim->nodes[i]->identity->id, NODE_ID_SIZE) == 0)
+        if (sim->nodes[i]->is_malicious && memcmp(signer, &sim->nodes[i]->identity->id, NODE_ID_SIZE) == 0)
             return true;
     return false;
 }
 
 static bool has_item(sqlite3_stmt *same, sqlite3_stmt *item)
 {
-    for (int i = 0; i < sqlite3_column_count(item); i++) // what the statement does not ask for stays unbound
+    // Columns that the statement does not use stay unbound
+    for (int i = 0; i < sqlite3_column_count(item); i++)
         sqlite3_bind_value(same, 2 + i, sqlite3_column_value(item, i));
     bool found = sqlite3_step(same) == SQLITE_ROW;
     sqlite3_reset(same);
     return found;
 }
 
-static void miss(struct sim *sim, const struct sim_node *node, const char *job, sqlite3_stmt *item,
-                 const char *keeper)
+static void fail_missing(struct sim *sim, const struct sim_node *node, const char *job, sqlite3_stmt *item,
+                         const char *keeper)
 {
     char due[32];
     sim_time_text(sqlite3_column_int64(item, 4), due);
-    sim_fail(sim, "a record of kind %02x about %s, due %s, on %s is not on %s, which keeps it",
+    sim_fail(sim, "a record of kind %02x for %s, due %s, is on %s but missing on replica %s",
              (unsigned)sqlite3_column_int(item, 0), job, due, node->identity->name, keeper);
 }
 
@@ -63,12 +65,13 @@ static void check_keeper(struct sim *sim, const struct sim_node *node, const cha
     sqlite3_stmt *item = prepare(node, items_of, job);
     sqlite3_stmt *due = prepare(keeper, same_due, job), *cause = prepare(keeper, same_cause, job);
     sqlite3_bind_int64(item, 2, sim_wall_ms(sim) - SIM_COPIES_WITHIN_MS);
-    // A clock that was years behind made due what no history goes back to.
-    sqlite3_bind_int64(item, 3, jobs_history(&node->core->jobs, job).since_ms);
+    // A clock that was years behind produces due times older than the retained history. Skip them.
+    sqlite3_bind_int64(item, 3, jobs_retention(&node->core->jobs, job).since_ms);
     while (sqlite3_step(item) == SQLITE_ROW && !sim->failure[0]) {
         bool is_due = sqlite3_column_type(item, 8) == SQLITE_NULL;
-        if (!is_of_liar(sim, item) && !sim_rule(sim, SIM_RULE_KEPT, has_item(is_due ? due : cause, item)))
-            miss(sim, node, job, item, keeper->identity->name);
+        if (!is_forged(sim, item) &&
+            !sim_rule(sim, SIM_RULE_REPLICATED, has_item(is_due ? due : cause, item)))
+            fail_missing(sim, node, job, item, keeper->identity->name);
     }
     sqlite3_finalize(item);
     sqlite3_finalize(due);
@@ -83,8 +86,8 @@ void sim_copies_check(struct sim *sim, const struct sim_node *node, const char *
     for (size_t i = 0; i < keepers.count && !sim->failure[0]; i++) {
         const struct sim_node *keeper = sim_twin_find(sim, &keepers.nodes[i]);
         if (!keeper)
-            sim_fail(sim, "%s is kept by nobody there is", job);
-        else if (keeper != node && !keeper->lies) // who lies keeps what it likes
+            sim_fail(sim, "%s has a replica that does not exist", job);
+        else if (keeper != node && !keeper->is_malicious) // a malicious node need not store anything
             check_keeper(sim, node, job, keeper);
     }
 }

@@ -1,12 +1,13 @@
-// sim_copies.h - is what one disk says of a job on the disks of all nodes that keep the job? (rule 12)
+// sim_copies.h - checks that the ledger records of a job have reached all of the job's replicas (rule 12).
 #ifndef TESTS_SIM_SIM_COPIES_H
 #define TESTS_SIM_SIM_COPIES_H
 
 #include "tests/sim/sim_node.h"
 
-enum { SIM_COPIES_WITHIN_MS = 30 * 1000 }; // what is younger may be on its way
+enum { SIM_COPIES_WITHIN_MS = 30 * 1000 }; // newer records may still be in transit
 
-// Fails the world when it is not: of what `node` has about the job ("main/NAME"), in all its lives.
+// Fails the simulation if a replica is missing a record that `node` has for any incarnation of `job`
+// ("main/NAME").
 void sim_copies_check(struct sim *sim, const struct sim_node *node, const char *job);
 
 #endif

@@ -1,4 +1,4 @@
-// sim_disk_image.c - disks that are copied, and put back as they were.
+// sim_disk_image.c - saving, restoring, cloning and erasing simulated disks.
 #include "tests/sim/sim_disk.h"
 
 #include "node/io/store/writer.h"
@@ -59,10 +59,10 @@ void sim_disk_save(struct sim_disk *disk)
 void sim_disk_restore(struct sim_disk *disk)
 {
     assert(disk->has_image && !disk->node->core);
-    sim_say(disk->node->sim, "%s: its disk is put back as it was", disk->node->identity->name);
+    sim_log(disk->node->sim, "%s: disk restored from its image", disk->node->identity->name);
     copy(&disk->database, &disk->image);
     disk->changed_ms = disk->restored_ms = disk->node->sim->now_ms;
-    disk->node->has_forgotten = true;
+    disk->node->has_lost_data = true;
     sim_check_restored(disk->node->sim, disk->node);
 }
 
@@ -79,6 +79,6 @@ void sim_disk_erase(struct sim_disk *disk)
     database_deinit(&disk->database);
     int outcome = database_open(&disk->database, ":memory:", &options);
     assert(outcome == 0);
-    disk->has_fleet = disk->node->has_forgotten = disk->is_full = disk->is_broken = false;
+    disk->has_fleet = disk->node->has_lost_data = disk->is_full = disk->is_broken = false;
     disk->changed_ms = disk->node->sim->now_ms;
 }

@@ -18,7 +18,7 @@ static struct record_id sign(struct sim_fleet *fleet, const struct envelope_sign
     return record->id;
 }
 
-static void sign_trust(struct sim_fleet *fleet)
+static void sign_authority(struct sim_fleet *fleet)
 {
     struct support_fleet made;
     support_fleet_init(&made);
@@ -115,7 +115,7 @@ struct sim_fleet *sim_fleet_new(size_t node_count)
     fleet->node_count = fleet->first_late = node_count;
     fleet->identities = base_alloc(node_count, sizeof *fleet->identities);
     fleet->records = base_alloc(TRUST_RECORDS + SIM_FLEET_NODE_RECORDS * node_count, sizeof *fleet->records);
-    sign_trust(fleet);
+    sign_authority(fleet);
     for (size_t i = 0; i < node_count; i++)
         make_identity(fleet, i);
     for (size_t i = 0; i < node_count; i++)

@@ -8,9 +8,7 @@
 
 #include <string.h>
 
-enum {
-    HEARD_MS = 3000
-}; // after nobody is taken for gone any more, until the owner has heard of all that runs
+enum { SYNC_MS = 3000 }; // time after a partition until the group's owner knows all runs
 
 void sim_group_stepped(struct sim_node *node)
 {
@@ -21,8 +19,8 @@ void sim_group_stepped(struct sim_node *node)
     for (size_t i = 0; i < sim->node_count; i++) {
         const struct sim_node *other = sim->nodes[i];
         const struct node_id *id = &other->identity->id;
-        bool is_at_work = other != node && other->runner.is_running && !node_id_equal(id, &core->self.id);
-        if (is_at_work && (!directory_find(&core->self.directory, id) || fleet_is_gone(&core->fleet, id)))
+        bool is_running = other != node && other->runner.is_running && !node_id_equal(id, &core->self.id);
+        if (is_running && (!directory_find(&core->self.directory, id) || fleet_is_gone(&core->fleet, id)))
             sim->check->split_ms = sim->now_ms;
     }
 }
@@ -39,23 +37,23 @@ static struct hash group_of(const struct sim_node *node, const struct definition
     return hasher_finish(&hasher);
 }
 
-// A new network process cannot tell the group of a run whose job it has lost, or that was deleted.
+// Returns whether the node knows the run's group. After a restart it does not if the job was lost or deleted.
 static bool is_known(const struct sim_node *node, const struct sim_run *run)
 {
     const struct sim *sim = node->sim;
     const struct sim_version *version = sim_jobs_version_of(sim, &run->start.definition);
     const struct sim_name *name = sim_jobs_find(sim, name_short_job(version->job));
     return run->forks == node->runner.forks ||
-           (!node->has_forgotten && !name->is_deleted && name->life == version->life);
+           (!node->has_lost_data && !name->is_deleted && name->life == version->life);
 }
 
-// A copy that stands aside tells nobody of its runs.
+// Counts the group's live runs, except on passive clones, which do not report theirs.
 static uint32_t count_live(const struct sim *sim, const struct hash *group)
 {
     uint32_t count = 0;
     for (size_t i = 0; i < sim->node_count; i++) {
         const struct sim_node *node = sim->nodes[i];
-        bool counts = node->runner.is_running && !node->aside_ms;
+        bool counts = node->runner.is_running && !node->passive_ms;
         for (size_t k = node->runner.open; counts && k < node->runner.run_count; k++) {
             const struct sim_run *run = node->runner.runs[k];
             count += run->state == SIM_RUN_LIVE && hash_equal(&run->group, group) && is_known(node, run);
@@ -64,7 +62,7 @@ static uint32_t count_live(const struct sim *sim, const struct hash *group)
     return count;
 }
 
-// How long ago it got into the line of its node. Without a permit that is now.
+// Returns the time since the run entered its node's queue, which happens once it has a permit.
 static uint64_t held_for_ms(const struct sim_node *node, const struct sim_run *run)
 {
     const struct run *known = runs_find(&node->core->runs, &run->id);
@@ -77,12 +75,12 @@ void sim_group_started(struct sim_node *node, struct sim_run *run, const struct 
     if (!definition->group.limit || !node->core)
         return;
     run->group = group_of(node, definition);
-    uint64_t apart_ms = MAX_OF(sim->check->split_ms, sim->check->twice_ms);
-    if (apart_ms && apart_ms + HEARD_MS + held_for_ms(node, run) >= sim->now_ms)
+    uint64_t apart_ms = MAX_OF(sim->check->split_ms, sim->check->cloned_ms);
+    if (apart_ms && apart_ms + SYNC_MS + held_for_ms(node, run) >= sim->now_ms)
         return;
     uint32_t count = count_live(sim, &run->group);
     if (!sim_rule(sim, SIM_RULE_GROUP, count <= definition->group.limit))
-        sim_fail(sim, "%s starts %s, and then %u runs of group %s go on, which allows %u",
-                 node->identity->name, definition->name, (unsigned)count, definition->group.name,
+        sim_fail(sim, "%s starts %s, making %u runs in group %s, whose limit is %u", node->identity->name,
+                 definition->name, (unsigned)count, definition->group.name,
                  (unsigned)definition->group.limit);
 }

@@ -1,4 +1,4 @@
-// sim_group.h - the rule of groups, held against what the simulated processes really do.
+// sim_group.h - checks concurrency group limits against the simulated processes.
 #ifndef TESTS_SIM_SIM_GROUP_H
 #define TESTS_SIM_SIM_GROUP_H
 
@@ -7,6 +7,6 @@ struct sim_node;
 struct sim_run;
 
 void sim_group_started(struct sim_node *node, struct sim_run *run, const struct definition *definition);
-void sim_group_stepped(struct sim_node *node); // notes whom it takes for gone
+void sim_group_stepped(struct sim_node *node); // records whether the node considers a running peer dead
 
 #endif

@@ -11,10 +11,10 @@
 #include <stdlib.h>
 
 enum {
-    UNTOLD_MS = 100,  // a result needs so long to its keepers
-    SILENT_MS = 2000, // who is silent for so long may count as dead
-    NOTICE_MS = 300,  // nodes that have just come need so long to know of each other, and then ask
-    MEET_MS = 10000,  // and so long to hear of everything, should one of them go again
+    REPLICATE_MS = 100, // time for a result to reach the replicas
+    SILENT_MS = 2000,   // a node that is silent this long may be declared dead
+    NOTICE_MS = 300,    // time for newly started nodes to discover each other
+    SYNC_MS = 10000,    // time for a full sync, needed if one of them goes down again
 };
 
 void sim_heard_deinit(struct sim_heard *heard)
@@ -41,7 +41,7 @@ void sim_heard_down(struct sim *sim, const struct sim_node *node)
     }
 }
 
-bool sim_heard_nothing_of(const struct sim *sim, size_t node, uint64_t since_ms)
+bool sim_heard_was_down(const struct sim *sim, size_t node, uint64_t since_ms)
 {
     const struct sim_heard *heard = &sim->check->heard;
     uint64_t until_ms = sim->now_ms;
@@ -56,21 +56,21 @@ bool sim_heard_nothing_of(const struct sim *sim, size_t node, uint64_t since_ms)
     return false;
 }
 
-// When `to` has what `from` knows since known_ms; UINT64_MAX: one of them was gone before.
-static uint64_t told_ms(const struct sim *sim, const struct sim_span *from, uint64_t known_ms,
-                        const struct sim_span *to)
+// Returns when `to` receives what `from` has known since known_ms, or UINT64_MAX if either exits first.
+static uint64_t arrival_ms(const struct sim *sim, const struct sim_span *from, uint64_t known_ms,
+                           const struct sim_span *to)
 {
     uint64_t met_ms = MAX_OF(from->from_ms, to->from_ms), parted_ms = MIN_OF(from->until_ms, to->until_ms);
-    uint64_t meet_ms = parted_ms > sim->now_ms ? NOTICE_MS : MEET_MS;
-    uint64_t at_ms = MAX_OF(known_ms + UNTOLD_MS, met_ms + meet_ms);
+    uint64_t meet_ms = parted_ms > sim->now_ms ? NOTICE_MS : SYNC_MS;
+    uint64_t at_ms = MAX_OF(known_ms + REPLICATE_MS, met_ms + meet_ms);
     return at_ms < parted_ms ? at_ms : UINT64_MAX;
 }
 
 static bool knows_end(const struct sim_node *node, const struct sim_start *start)
 {
     const struct job *job = node->core ? jobs_find(&node->core->jobs, start->job) : NULL;
-    for (size_t i = 0; job && i < job->known.count; i++) {
-        const struct known_due *due = &job->known.items[i];
+    for (size_t i = 0; job && i < job->attempts.count; i++) {
+        const struct known_due *due = &job->attempts.items[i];
         for (size_t k = 0; k < due->attempt_count; k++)
             if (run_id_equal(&due->attempts[k].run, &start->run))
                 return due->attempts[k].status != LEDGER_OPEN;
@@ -78,13 +78,13 @@ static bool knows_end(const struct sim_node *node, const struct sim_start *start
     return false;
 }
 
-static bool is_told(const struct sim *sim, size_t from, uint64_t known_ms, size_t to)
+static bool has_arrived(const struct sim *sim, size_t from, uint64_t known_ms, size_t to)
 {
     const struct sim_heard *heard = &sim->check->heard;
     for (size_t i = 0; i < heard->count; i++)
         for (size_t k = 0; k < heard->count; k++)
             if (heard->spans[i].node == from && heard->spans[k].node == to &&
-                told_ms(sim, &heard->spans[i], known_ms, &heard->spans[k]) <= sim->now_ms)
+                arrival_ms(sim, &heard->spans[i], known_ms, &heard->spans[k]) <= sim->now_ms)
                 return true;
     return false;
 }
@@ -92,10 +92,10 @@ static bool is_told(const struct sim *sim, size_t from, uint64_t known_ms, size_
 bool sim_heard_end(const struct sim *sim, const struct sim_start *start, size_t node)
 {
     uint64_t written_ms = MAX_OF(start->ended_ms, start->acknowledged_ms);
-    if (is_told(sim, start->node, written_ms, node))
+    if (has_arrived(sim, start->node, written_ms, node))
         return true;
     for (size_t i = 0; i < sim->node_count; i++)
-        if (i != node && knows_end(sim->nodes[i], start) && is_told(sim, i, written_ms, node))
+        if (i != node && knows_end(sim->nodes[i], start) && has_arrived(sim, i, written_ms, node))
             return true;
     return false;
 }

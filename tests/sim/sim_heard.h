@@ -1,8 +1,8 @@
-// sim_heard.h - who should have heard how a run ended, by who was up together with whom.
+// sim_heard.h - decides which nodes should know a run's result, from the times at which nodes were up
+// together.
 //
-// A node that was never up at the same time as the one where it ended, nor with anybody who was told, may
-// rightly begin the run anew. The world notes when network processes lived; the question is asked seldom, and
-// answered from that.
+// A node may correctly repeat a run if it was never up together with the executor or with a node that had the
+// result. The simulator records the lifetime of every network process and evaluates these on demand.
 #ifndef TESTS_SIM_SIM_HEARD_H
 #define TESTS_SIM_SIM_HEARD_H
 
@@ -12,13 +12,13 @@ struct sim;
 struct sim_node;
 struct sim_start;
 
-struct sim_span { // a network process
+struct sim_span { // lifetime of one network process
     size_t node;
-    uint64_t from_ms, until_ms; // true time; UINT64_MAX: it lives
+    uint64_t from_ms, until_ms; // true time; until_ms is UINT64_MAX while it runs
 };
 
 struct sim_heard {
-    struct sim_span *spans; // owned, by from_ms
+    struct sim_span *spans; // owned; sorted by from_ms
     size_t count, capacity;
 };
 
@@ -26,10 +26,10 @@ void sim_heard_deinit(struct sim_heard *heard);
 void sim_heard_up(struct sim *sim, const struct sim_node *node);
 void sim_heard_down(struct sim *sim, const struct sim_node *node);
 
-// Was this node's network process away after that time for so long that others may have thought it dead?
-bool sim_heard_nothing_of(const struct sim *sim, size_t node, uint64_t since_ms);
-// Had this node the time to hear of the end of a run, from where it ran or from somebody who is up and knows
-// of it? Cuts between nodes are not looked at.
+// Returns whether the node was down long enough after `since_ms` for others to declare it dead.
+bool sim_heard_was_down(const struct sim *sim, size_t node, uint64_t since_ms);
+// Returns whether the node has had time to receive the run's result, from the executor or from a running node
+// that has it. Ignores partitions.
 bool sim_heard_end(const struct sim *sim, const struct sim_start *start, size_t node);
 
 #endif

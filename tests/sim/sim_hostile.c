@@ -10,45 +10,45 @@
 #include "proto/message.h"
 #include "tests/sim/sim_net.h"
 
-static size_t size_max(uint8_t kind) // of a body, as proto/envelope.c has it
+static size_t size_max(uint8_t kind) // body size limit, as in proto/envelope.c
 {
     if (kind < 0x20)
         return LIMIT_AUTHORITY_SIZE_MAX;
     if (kind == ENVELOPE_DEFINITION)
         return LIMIT_DEFINITION_SIZE_MAX;
-    size_t whole = kind >> 4 == 3 ? LIMIT_RUMOUR_RECORD_SIZE_MAX : LIMIT_RECORD_SIZE_MAX;
-    return whole - ENVELOPE_HEADER_SIZE;
+    size_t total = kind >> 4 == 3 ? LIMIT_RUMOUR_RECORD_SIZE_MAX : LIMIT_RECORD_SIZE_MAX;
+    return total - ENVELOPE_HEADER_SIZE;
 }
 
-static void say_record(struct sim_node *liar, const struct node_id *to, uint8_t how, struct bytes record)
+static void send_record(struct sim_node *attacker, const struct node_id *to, uint8_t how, struct bytes record)
 {
-    static const enum message_type types[] = {MESSAGE_KEEP, MESSAGE_PROVISIONAL, MESSAGE_RECORDS,
-                                              MESSAGE_TOLD};
+    static const enum message_type types[] = {MESSAGE_STORE, MESSAGE_PROVISIONAL, MESSAGE_RECORDS,
+                                              MESSAGE_REPLY};
     struct buffer envelope = {0}, message = {0};
     if (!record.size || record.size - 1 > size_max(record.data[0]))
         return;
-    envelope_sign(&liar->identity->signer, (enum envelope_kind)record.data[0],
+    envelope_sign(&attacker->identity->signer, (enum envelope_kind)record.data[0],
                   bytes_of(record.data + 1, record.size - 1), &envelope);
     struct bytes item = buffer_view(&envelope);
-    const struct message_told told = {.number = 1, .done = true, .envelopes = {.items = &item, .count = 1}};
+    const struct message_reply told = {.number = 1, .done = true, .envelopes = {.items = &item, .count = 1}};
     if (how == SIM_HOSTILE_TOLD)
-        message_told_encode(&told, &message);
+        message_reply_encode(&told, &message);
     else
         (void)message_list_encode(&item, 1, &message);
-    (void)links_send(&liar->core->net, to, types[how - SIM_HOSTILE_KEEP], buffer_view(&message));
+    (void)links_send(&attacker->core->net, to, types[how - SIM_HOSTILE_KEEP], buffer_view(&message));
     buffer_deinit(&message);
     buffer_deinit(&envelope);
 }
 
-void sim_hostile_say(struct sim_node *liar, const struct node_id *to, uint8_t what, struct bytes bytes)
+void sim_hostile_send(struct sim_node *attacker, const struct node_id *to, uint8_t what, struct bytes bytes)
 {
     if (what < SIM_HOSTILE_KEEP)
-        (void)links_send(&liar->core->net, to, (enum message_type)what, bytes);
+        (void)links_send(&attacker->core->net, to, (enum message_type)what, bytes);
     else
-        say_record(liar, to, (uint8_t)(SIM_HOSTILE_KEEP + what % 4), bytes);
+        send_record(attacker, to, (uint8_t)(SIM_HOSTILE_KEEP + what % 4), bytes);
 }
 
-void sim_hostile_knock(struct sim_node *node, uint8_t source)
+void sim_hostile_connect(struct sim_node *node, uint8_t source)
 {
     struct event event = {.kind = EVENT_STREAM_OPENED};
     event.is.stream.stream = node->sim->net->accepted += 2;

@@ -8,7 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { ORDER_MS = 600000, KEEP_RUNS = 100000 };
+enum { REQUEST_TTL_MS = 600000, KEEP_RUNS = 100000 };
 
 void sim_jobs_deinit(struct sim_jobs *jobs)
 {
@@ -22,7 +22,7 @@ void sim_jobs_deinit(struct sim_jobs *jobs)
 static uint64_t next_stamp(struct sim *sim)
 {
     uint64_t stamp = (uint64_t)(sim_wall_ms(sim) + sim->jobs->ahead_ms) << 16;
-    if (sim->jobs->ahead_ms) // of a person whose clock is wrong
+    if (sim->jobs->ahead_ms) // the operator's clock is wrong
         return stamp;
     return sim->jobs->stamp = MAX_OF(sim->jobs->stamp + 1, stamp);
 }
@@ -40,7 +40,7 @@ struct sim_name *sim_jobs_find(const struct sim *sim, const char *name)
     return NULL;
 }
 
-static struct sim_name *get(struct sim *sim, const char *name)
+static struct sim_name *find_or_add(struct sim *sim, const char *name)
 {
     struct sim_name *found = sim_jobs_find(sim, name);
     if (found)
@@ -106,7 +106,7 @@ bool sim_jobs_is_due(const struct sim *sim, const struct hash *definition, int64
         return false;
     if (version->from_end)
         return due_ms >= version->since_ms + (int64_t)version->every_ms;
-    struct sim_version unbounded = *version; // who has not heard of the next version does not err
+    struct sim_version unbounded = *version; // a node may not have received the next version yet
     unbounded.until_ms = INT64_MAX;
     return sim_version_next(&unbounded, due_ms - 1) == due_ms;
 }
@@ -144,7 +144,7 @@ static void begin_version(struct sim *sim, const struct sim_name *name)
 
 // --- signing ---
 
-struct shape { // what a definition points to
+struct shape { // storage that a definition points into
     struct definition_trigger trigger;
     struct definition_blackout blackout;
     char blackout_start[32];
@@ -217,7 +217,7 @@ static struct definition definition_of(const struct sim_job *job, struct shape *
              (unsigned long long)job->blackout_minute);
     shape->blackout =
         (struct definition_blackout){.expression = shape->blackout_start, .length_ms = job->blackout_ms};
-    shape->trigger.period_ms = job->cron ? 0 : job->every_ms; // of a cron expression the oracle may know it
+    shape->trigger.period_ms = job->cron ? 0 : job->every_ms; // with cron, every_ms is only for the oracle
     shape->trigger.anchor_ms = job->cron ? 0 : job->anchor_ms;
     shape->trigger.from_end = job->from_end;
     if (job->waits)
@@ -236,14 +236,14 @@ static void remember(struct sim *sim, const struct sim_name *name)
     struct sim_signed *item = APPEND(jobs->signed_, jobs->signed_count, jobs->signed_capacity);
     *item = (struct sim_signed){
         .id = name->definition, .version = jobs->version_count - 1, .name = (size_t)(name - jobs->names)};
-    for (size_t i = 0; i < jobs->version_count; i++) // the version it belongs to may not be the last begun
+    for (size_t i = 0; i < jobs->version_count; i++) // the newest version may belong to another job
         if (strcmp(jobs->versions[i].job, name->full) == 0)
             item->version = i;
 }
 
 struct sim_record sim_job_define(struct sim *sim, const struct sim_job *job)
 {
-    struct sim_name *name = get(sim, job->name);
+    struct sim_name *name = find_or_add(sim, job->name);
     struct sim_record record = {0};
     struct shape shape;
     struct definition definition = definition_of(job, &shape);
@@ -293,7 +293,7 @@ static struct sim_record sign_pause(struct sim *sim, struct sim_name *name, int6
 
 struct sim_record sim_job_pause(struct sim *sim, const char *job)
 {
-    struct sim_name *name = get(sim, job);
+    struct sim_name *name = find_or_add(sim, job);
     struct sim_record record = sign_pause(sim, name, 0, NULL, 0);
     struct hash *pause = APPEND(name->pauses, name->pause_count, name->pause_capacity);
     *pause = record.id.hash;
@@ -302,12 +302,12 @@ struct sim_record sim_job_pause(struct sim *sim, const char *job)
 
 struct sim_record sim_job_pause_until(struct sim *sim, const char *job, int64_t until_ms)
 {
-    return sign_pause(sim, get(sim, job), until_ms, NULL, 0);
+    return sign_pause(sim, find_or_add(sim, job), until_ms, NULL, 0);
 }
 
 struct sim_record sim_job_resume(struct sim *sim, const char *job, const struct hash *pause)
 {
-    struct sim_name *name = get(sim, job);
+    struct sim_name *name = find_or_add(sim, job);
     if (!pause && !name->pause_count && (name->job.pause_after || name->job.parts.kind == PARTS_ROLLING))
         pause = &name->definition;
     if (pause)
@@ -319,7 +319,7 @@ struct sim_record sim_job_resume(struct sim *sim, const char *job, const struct 
 
 struct sim_record sim_job_delete(struct sim *sim, const char *job)
 {
-    struct sim_name *name = get(sim, job);
+    struct sim_name *name = find_or_add(sim, job);
     struct sim_record record = {0};
     struct removal removal = {
         .namespace_name = "main", .life = ++name->life, .stamp = next_stamp(sim), .authority_number = 1};
@@ -330,13 +330,13 @@ struct sim_record sim_job_delete(struct sim *sim, const char *job)
     return record;
 }
 
-// `order` says what is to be done, and where.
-static struct sim_record sign_order(struct sim *sim, const char *job, struct order order)
+// Completes and signs a run request. The caller sets its action and targets.
+static struct sim_record sign_request(struct sim *sim, const char *job, struct order order)
 {
     struct sim_record record = {0};
-    order.life = get(sim, job)->life;
+    order.life = find_or_add(sim, job)->life;
     order.not_before_ms = sim_wall_ms(sim);
-    order.not_after_ms = sim_wall_ms(sim) + ORDER_MS;
+    order.not_after_ms = sim_wall_ms(sim) + REQUEST_TTL_MS;
     order.stamp = next_stamp(sim);
     order.authority_number = 1;
     snprintf(order.namespace_name, sizeof order.namespace_name, "main");
@@ -349,23 +349,23 @@ static struct sim_record sign_order(struct sim *sim, const char *job, struct ord
 
 struct sim_record sim_job_run(struct sim *sim, const char *job)
 {
-    return sign_order(sim, job, (struct order){.action = ORDER_RUN});
+    return sign_request(sim, job, (struct order){.action = ORDER_RUN});
 }
 
 struct sim_record sim_job_run_on(struct sim *sim, const char *job, const struct node_id *node)
 {
-    return sign_order(sim, job, (struct order){.action = ORDER_RUN, .targets = node, .target_count = 1});
+    return sign_request(sim, job, (struct order){.action = ORDER_RUN, .targets = node, .target_count = 1});
 }
 
 struct sim_record sim_job_backfill(struct sim *sim, const char *job, int64_t from_ms, int64_t until_ms)
 {
-    return sign_order(sim, job,
-                      (struct order){.action = ORDER_RUN, .from_ms = from_ms, .until_ms = until_ms});
+    return sign_request(sim, job,
+                        (struct order){.action = ORDER_RUN, .from_ms = from_ms, .until_ms = until_ms});
 }
 
 struct sim_record sim_job_cancel(struct sim *sim, const char *job)
 {
-    return sign_order(sim, job, (struct order){.action = ORDER_CANCEL});
+    return sign_request(sim, job, (struct order){.action = ORDER_CANCEL});
 }
 
 struct sim_record sim_job_emit(struct sim *sim, const char *event, uint64_t expires_ms)

@@ -1,7 +1,8 @@
-// sim_liar.h - a member that lies: its key and its links are good, and it says what no honest node would.
+// sim_liar.h - a malicious (Byzantine) node that has valid keys and sends forged messages, like a stolen
+// device.
 //
-// The node goes on as usual; what is said here goes out over its own links, signed with its own key. It needs
-// no rights but those of every member, and stands for a stolen device.
+// The node otherwise runs normally. Forged messages use its own links and key, and need no special
+// permissions.
 #ifndef TESTS_SIM_SIM_LIAR_H
 #define TESTS_SIM_SIM_LIAR_H
 
@@ -9,24 +10,28 @@
 #include "proto/message.h"
 #include "tests/sim/sim_node.h"
 
-// Any message at all.
-void sim_liar_say(struct sim_node *liar, const struct sim_node *to, enum message_type type,
-                  struct bytes body);
-// "I take this job": `life` and `number` as it likes.
-void sim_liar_take(struct sim_node *liar, const struct sim_node *to, const char *job, uint64_t life,
-                   uint64_t number);
-// Ledger records, with one item each. What is zero in run, executor, definition and time is filled in.
-void sim_liar_claim(struct sim_node *liar, const struct sim_node *to, const struct ledger_claim *claim);
-void sim_liar_result(struct sim_node *liar, const struct sim_node *to, const struct ledger_result *result);
-void sim_liar_verdict(struct sim_node *liar, const struct sim_node *to, const struct ledger_verdict *verdict);
-void sim_liar_cursor(struct sim_node *liar, const struct sim_node *to, const struct ledger_cursor *cursor);
-// The claim by which it would hand a due time over, under an epoch of this number; and a tell, overdue.
-struct ledger_claim sim_liar_hand_over(const struct sim_node *liar, const struct sim_node *to,
-                                       const struct ledger_occurrence *of, uint64_t number);
-void sim_liar_tell(struct sim_node *liar, const struct sim_node *to, enum message_tell_word word,
-                   const struct ledger_claim *claim);
+// Sends an arbitrary message.
+void sim_liar_send(struct sim_node *attacker, const struct sim_node *to, enum message_type type,
+                   struct bytes body);
+// Sends a takeover request with an arbitrary incarnation and epoch number.
+void sim_liar_takeover(struct sim_node *attacker, const struct sim_node *to, const char *job,
+                       uint64_t incarnation, uint64_t number);
+// These send a ledger record with one item. Zero run, executor, definition and time fields are filled in.
+void sim_liar_claim(struct sim_node *attacker, const struct sim_node *to, const struct ledger_claim *claim);
+void sim_liar_result(struct sim_node *attacker, const struct sim_node *to,
+                     const struct ledger_result *result);
+void sim_liar_skip(struct sim_node *attacker, const struct sim_node *to,
+                   const struct ledger_verdict *verdict);
+void sim_liar_cursor(struct sim_node *attacker, const struct sim_node *to,
+                     const struct ledger_cursor *cursor);
+// Build the claim for dispatching a due time to `to` in epoch `number`, and send a dispatch marked as
+// overdue.
+struct ledger_claim sim_liar_remote_claim(const struct sim_node *attacker, const struct sim_node *to,
+                                          const struct ledger_occurrence *of, uint64_t number);
+void sim_liar_dispatch(struct sim_node *attacker, const struct sim_node *to, enum message_dispatch_kind word,
+                       const struct ledger_claim *claim);
 
-// A due time of a job, as the liar knows it.
-struct ledger_occurrence sim_liar_due(const struct sim_node *liar, const char *job, int64_t due_ms);
+// Returns the occurrence for a due time, using the attacker's view of the job.
+struct ledger_occurrence sim_liar_due(const struct sim_node *attacker, const char *job, int64_t due_ms);
 
 #endif

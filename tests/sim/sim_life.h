@@ -1,5 +1,4 @@
-// sim_life.h - inside a life made up from a seed (sim_world.h): its jobs, its people, its misfortunes, its
-// end.
+// sim_life.h - internals of a random run (sim_world.h): its jobs, operator actions, faults and final checks.
 #ifndef TESTS_SIM_SIM_LIFE_H
 #define TESTS_SIM_SIM_LIFE_H
 
@@ -11,65 +10,65 @@
 #include "tests/sim/sim_world.h"
 
 enum {
-    LIFE_NODES_MAX = 7,
-    LIFE_JOBS_MAX = 6,
-    LIFE_WORD_ROOM = 24,
-    LIFE_MIN_MS = 120 * 1000, // of trouble
-    LIFE_MAX_MS = 420 * 1000,
-    LIFE_PEACE_MS = 90 * 1000, // until everything must be in order again
+    RANDOM_NODES_MAX = 7,
+    RANDOM_JOBS_MAX = 6,
+    RANDOM_WORD_ROOM = 24,
+    RANDOM_MIN_MS = 120 * 1000, // length of the fault phase
+    RANDOM_MAX_MS = 420 * 1000,
+    RANDOM_RECOVERY_MS = 90 * 1000, // time allowed for recovery after the faults end
 };
 
-struct life_job {
+struct random_job {
     struct sim_job job;
     char name[8], node[NAME_ROOM];
-    char words[SIM_JOB_WORD_MAX][LIFE_WORD_ROOM];
-    char cron[LIFE_WORD_ROOM];
-    struct sim_outcomes told; // what was last told in full; owned
+    char words[SIM_JOB_WORD_MAX][RANDOM_WORD_ROOM];
+    char cron[RANDOM_WORD_ROOM];
+    struct sim_outcomes reported; // owned; the last complete set of reported outcomes
 };
 
-struct life {
+struct random_run {
     struct sim *sim;
-    unsigned troubles;
+    unsigned faults;
     uint64_t end_ms;
     bool is_over;
-    unsigned cut_count; // at present
-    size_t trouble_count;
-    struct life_job jobs[LIFE_JOBS_MAX];
+    unsigned cut_count; // one-way partitions now in effect
+    size_t fault_count;
+    struct random_job jobs[RANDOM_JOBS_MAX];
     size_t job_count;
-    int64_t **due_times; // owned, as what they point to: of every cron job there was
+    int64_t **due_times; // owned, with the arrays; due times of every cron job so far
     size_t due_times_count;
-    size_t joined_count;   // nodes before this index are of the fleet
-    bool is_joining;       // the next machine is being let in
-    struct sim_node *copy; // a machine that has the disk of another one, the next to join; NULL: none
-    uint64_t leaving_ms;   // when a node was last asked to leave, which takes a while; 0: none was
+    size_t joined_count;    // nodes below this index have joined
+    bool is_joining;        // the next machine is being admitted
+    struct sim_node *clone; // the next machine to join, if it is running a cloned disk, else NULL
+    uint64_t leaving_ms;    // true time of the last leave request, or 0; leaving takes a while
 };
 
 // sim_life_jobs.c
-void life_make_job(struct life *life, size_t index);
-void life_change_something(struct life *life); // a person does
-void life_sign_something(struct life *life);   // somebody without the right to
-void life_put(struct life *life, struct sim_record record);
-struct sim_node *life_some_node(struct life *life); // of the fleet
-void life_admit(struct life *life, size_t number);  // people let a node in (sim_fleet_record_of)
+void random_make_job(struct random_run *world, size_t index);
+void random_change_job(struct random_run *world); // a random operator action
+void random_forge_job(struct random_run *world);  // submits a forged definition
+void random_submit(struct random_run *world, struct sim_record record);
+struct sim_node *random_node(struct random_run *world);     // picks a random node of the fleet
+void random_admit(struct random_run *world, size_t number); // submits a node's admission records
 
 // sim_life_trouble.c
-void life_begin_troubles(struct life *life);
-void life_drain_somebody(struct life *life);
-void life_move_somebody(struct life *life);
-void life_join_somebody(struct life *life);
-void life_leave_somebody(struct life *life);
-void life_change_zones(struct life *life); // somebody's time zone data goes or comes back
-void life_tell_a_lie(struct life *life);   // a member does, about some job, to all others
-void life_make_peace(struct life *life);
-bool life_is_member(const struct life *life, size_t node); // joined, and not left
+void random_start_faults(struct random_run *world);
+void random_drain(struct random_run *world);
+void random_move(struct random_run *world);
+void random_join(struct random_run *world);
+void random_leave(struct random_run *world);
+void random_toggle_zones(struct random_run *world); // removes or restores a node's time zone data
+void random_attack(struct random_run *world);       // the first node sends a forged message to all others
+void random_recover(struct random_run *world);
+bool random_is_member(const struct random_run *world, size_t node); // has joined and not left
 
 // sim_life_twin.c
-void life_begin_copies(struct life *life);
-void life_look_after_copies(struct life *life); // a person does
-void life_part_twins(struct life *life);        // in the end: until there are none
+void random_start_clones(struct random_run *world);
+void random_fix_clone(struct random_run *world);  // rejoins a reported clone as a new node
+void random_end_clones(struct random_run *world); // at the end: waits until no clone is left
 
 // sim_life_check.c
-void life_look(struct life *life);  // in between
-void life_judge(struct life *life); // in the end
+void random_check(struct random_run *world);       // periodic checks
+void random_final_check(struct random_run *world); // final checks
 
 #endif

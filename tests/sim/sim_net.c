@@ -8,32 +8,32 @@
 enum {
     LATENCY_MIN_MS = 1,
     LATENCY_MAX_MS = 3,
-    RESEND_MS = 200,    // what is not acknowledged is sent again, each time after twice as long
-    GIVE_UP_MS = 10000, // and after so long the stream closes
-    CONNECT_MS = 5000,  // nobody answers a connection
+    RESEND_MS = 200,    // first retransmission timeout; doubles each time
+    GIVE_UP_MS = 10000, // the stream closes after retransmitting for this long
+    CONNECT_MS = 5000,  // connect timeout
 };
 
-// One direction of a stream: what its sender sent, in order.
+// One direction of a stream.
 struct wire {
     struct sim_node *to;
-    uint64_t number;       // of the receiver's end; 0: not known yet
-    uint64_t process;      // the receiver's
-    uint64_t last_ms;      // when the last piece arrives
-    struct buffer waiting; // sent into a cut
+    uint64_t number;       // receiver's stream number, or 0 if not yet known
+    uint64_t process;      // receiver's process number
+    uint64_t last_ms;      // arrival time of the last data sent
+    struct buffer waiting; // data held back by a partition
     bool is_waiting;
     uint64_t waiting_since_ms, again_ms;
-    bool is_closing; // closes when the waiting bytes are through
+    bool is_closing; // close once the waiting data is delivered
 };
 
-// The end that opened it is end 0.
+// A connection between two nodes. End 0 is the end that opened it.
 struct sim_stream {
     struct sim_stream *next;
     struct sim_node *nodes[2];
-    uint64_t numbers[2]; // as the node calls it; of end 1 0 until accepted
+    uint64_t numbers[2]; // each node's number for the stream; 0 for end 1 until accepted
     uint64_t processes[2];
-    uint64_t moves[2];    // of each end's machine when it began: it does not survive another
-    bool is_open[2];      // that end has not closed
-    size_t unread[2];     // sent by that end since it was told that all had gone out
+    uint64_t moves[2];    // each machine's address change count at open; a change breaks the stream
+    bool is_open[2];      // whether each end is still open
+    size_t unread[2];     // bytes sent by each end since its last EVENT_STREAM_DRAINED
     struct wire wires[2]; // wires[i] carries what end i sends
     uint64_t number;
 };
@@ -92,8 +92,8 @@ static struct sim_node *node_at(const struct sim *sim, const struct address *add
 void sim_net_datagram(struct sim_node *from, const struct address *to, struct bytes data)
 {
     struct sim *sim = from->sim;
-    sim->net->call_count += !to->ip_size;
-    for (size_t i = 0; !to->ip_size && i < sim->node_count; i++) // all machines are on one link
+    sim->net->broadcast_count += !to->ip_size;
+    for (size_t i = 0; !to->ip_size && i < sim->node_count; i++) // broadcast: all machines are on one subnet
         if (sim->nodes[i] != from)
             sim_net_datagram(from, &sim->fleet->identities[i].address, data);
     struct sim_node *node = node_at(sim, to);
@@ -105,11 +105,11 @@ void sim_net_datagram(struct sim_node *from, const struct address *to, struct by
         return;
     struct event event = {.kind = EVENT_DATAGRAM, .is.datagram.from = from->identity->address};
     sim_node_post(node, latency_ms(sim), &event, data);
-    if (sim_chance(sim, sim->net->twice))
+    if (sim_chance(sim, sim->net->duplication))
         sim_node_post(node, latency_ms(sim) + sim_random(sim, 50), &event, data);
 }
 
-// The end of a stream that this process of the node calls by that number; -1: none.
+// Returns which end of the stream the node's current process knows as `number`, or -1.
 static int end_of(const struct sim_stream *stream, const struct sim_node *node, uint64_t number)
 {
     for (int end = 0; end < 2; end++)
@@ -131,7 +131,7 @@ static struct sim_stream *find(const struct sim_node *node, uint64_t number, int
     return NULL;
 }
 
-static void forget_if_over(struct sim *sim, struct sim_stream *stream)
+static void free_if_closed(struct sim *sim, struct sim_stream *stream)
 {
     if (stream->is_open[0] || stream->is_open[1] || stream->wires[0].is_waiting ||
         stream->wires[1].is_waiting)
@@ -151,7 +151,7 @@ static bool is_same_process(const struct sim_stream *stream, int end)
     return node->core && node->process == stream->processes[end];
 }
 
-// Posts to the end's process, never before what was posted to it earlier on this stream.
+// Posts an event to the process at `end`, keeping the order of the stream's events.
 static void post(struct sim_stream *stream, int end, uint64_t delay_ms, struct event event, struct bytes data)
 {
     struct sim_node *node = stream->nodes[end];
@@ -180,14 +180,14 @@ static struct sim_stream *find_number(const struct sim *sim, uint64_t number)
     return stream;
 }
 
-static void fail_to_connect(struct sim *sim, void *thing, uint64_t number)
+static void fail_to_connect(struct sim *sim, void *context, uint64_t number)
 {
     struct sim_stream *stream = find_number(sim, number);
-    (void)thing;
+    (void)context;
     if (!stream)
         return;
     close_end(stream, 0, 0);
-    forget_if_over(sim, stream);
+    free_if_closed(sim, stream);
 }
 
 void sim_net_open(struct sim_node *from, uint64_t number, const struct address *to)
@@ -221,13 +221,13 @@ void sim_net_open(struct sim_node *from, uint64_t number, const struct address *
          (struct bytes){0});
 }
 
-static void look_again(struct sim *sim, void *thing, uint64_t number);
+static void retransmit(struct sim *sim, void *context, uint64_t number);
 
 static void try_later(struct sim *sim, struct sim_stream *stream, int end)
 {
     struct wire *wire = &stream->wires[end];
     wire->is_waiting = true;
-    sim_after(sim, wire->again_ms, look_again, NULL, stream->number << 1 | (unsigned)end);
+    sim_after(sim, wire->again_ms, retransmit, NULL, stream->number << 1 | (unsigned)end);
     wire->again_ms *= 2;
 }
 
@@ -241,7 +241,7 @@ static void wait_for_heal(struct sim *sim, struct sim_stream *stream, int end)
     try_later(sim, stream, end);
 }
 
-static bool is_through(const struct sim *sim, const struct sim_stream *stream, int end)
+static bool is_connected(const struct sim *sim, const struct sim_stream *stream, int end)
 {
     size_t from = stream->nodes[end]->index, to = stream->nodes[1 - end]->index;
     bool has_moved =
@@ -249,11 +249,11 @@ static bool is_through(const struct sim *sim, const struct sim_stream *stream, i
     return !has_moved && sim_net_reaches(sim, from, to) && sim_net_reaches(sim, to, from);
 }
 
-// The other end is told of bytes or of the close.
-static void pass_on(struct sim *sim, struct sim_stream *stream, int end, struct bytes data)
+// Delivers data, and a pending close, to the other end.
+static void deliver(struct sim *sim, struct sim_stream *stream, int end, struct bytes data)
 {
     int other = 1 - end;
-    // A kernel that knows no such stream, or none any more, resets it.
+    // The peer's kernel resets a stream that it no longer knows.
     if (!is_same_process(stream, other) || (!stream->is_open[other] && !stream->wires[end].is_closing)) {
         close_end(stream, end, latency_ms(sim));
         return;
@@ -271,17 +271,17 @@ static void pass_on(struct sim *sim, struct sim_stream *stream, int end, struct 
         close_end(stream, other, latency_ms(sim));
 }
 
-static void look_again(struct sim *sim, void *thing, uint64_t number)
+static void retransmit(struct sim *sim, void *context, uint64_t number)
 {
     struct sim_stream *stream = find_number(sim, number >> 1);
     int end = (int)(number & 1);
-    (void)thing;
+    (void)context;
     if (!stream || !stream->wires[end].is_waiting)
         return;
     struct wire *wire = &stream->wires[end];
     wire->is_waiting = false;
-    if (is_through(sim, stream, end)) {
-        pass_on(sim, stream, end, buffer_view(&wire->waiting));
+    if (is_connected(sim, stream, end)) {
+        deliver(sim, stream, end, buffer_view(&wire->waiting));
         buffer_clear(&wire->waiting);
     } else if (sim->now_ms - wire->waiting_since_ms > GIVE_UP_MS || !is_same_process(stream, end)) {
         close_end(stream, end, 0);
@@ -289,14 +289,14 @@ static void look_again(struct sim *sim, void *thing, uint64_t number)
     } else {
         try_later(sim, stream, end);
     }
-    forget_if_over(sim, stream);
+    free_if_closed(sim, stream);
 }
 
 static void send_or_wait(struct sim *sim, struct sim_stream *stream, int end, struct bytes data)
 {
     struct wire *wire = &stream->wires[end];
-    if (!wire->is_waiting && is_through(sim, stream, end)) {
-        pass_on(sim, stream, end, data);
+    if (!wire->is_waiting && is_connected(sim, stream, end)) {
+        deliver(sim, stream, end, data);
         return;
     }
     buffer_add(&wire->waiting, data.data, data.size);
@@ -321,10 +321,10 @@ void sim_net_close(struct sim_node *from, uint64_t number)
     stream->wires[end].is_closing = true;
     if (stream->numbers[1])
         send_or_wait(from->sim, stream, end, (struct bytes){0});
-    forget_if_over(from->sim, stream);
+    free_if_closed(from->sim, stream);
 }
 
-// A kernel that lives closes what its process had open; a machine without power says nothing.
+// Drops the streams of a process that has ended. Peers see a close only if the machine still has power.
 void sim_net_end_process(struct sim_node *node, bool kernel_lives)
 {
     struct sim *sim = node->sim;
@@ -334,16 +334,16 @@ void sim_net_end_process(struct sim_node *node, bool kernel_lives)
             if (stream->nodes[end] != node || !stream->is_open[end] || is_same_process(stream, end))
                 continue;
             stream->is_open[end] = false;
-            if (kernel_lives && is_through(sim, stream, end))
+            if (kernel_lives && is_connected(sim, stream, end))
                 close_end(stream, 1 - end, latency_ms(sim));
         }
-        forget_if_over(sim, stream);
+        free_if_closed(sim, stream);
     }
 }
 
 void sim_net_cut(struct sim *sim, size_t from, size_t to)
 {
-    sim_check_uneasy(sim);
+    sim_check_disturbed(sim);
     sim->net->cuts[from * sim->net->node_count + to] = true;
 }
 
@@ -355,13 +355,13 @@ void sim_net_block(struct sim *sim, size_t one, size_t other)
 
 void sim_net_heal(struct sim *sim, size_t from, size_t to)
 {
-    sim_check_uneasy(sim);
+    sim_check_disturbed(sim);
     sim->net->cuts[from * sim->net->node_count + to] = false;
 }
 
 void sim_net_heal_all(struct sim *sim)
 {
-    sim_check_uneasy(sim);
+    sim_check_disturbed(sim);
     for (size_t i = 0; i < sim->net->node_count * sim->net->node_count; i++)
         sim->net->cuts[i] = sim->net->blocks[i] = false;
 }

@@ -1,8 +1,8 @@
-// sim_net.h - the wires between machines: datagrams that may be late or lost, streams that may stall, cuts.
+// sim_net.h - the simulated network: delayed and lost datagrams, streams that can stall, and partitions.
 //
-// A cut is one-way: what `from` sends does not reach `to`. A stream is reliable and in order, like TCP: what
-// is sent into a cut waits and goes on soon after the heal; when it waits too long, the sender's end closes.
-// A killed process closes its streams at the other end, as a kernel does; a power cut tells nobody.
+// A cut is a one-way partition: nothing from `from` reaches `to`. A stream is reliable and ordered, like TCP.
+// Data sent during a cut is retransmitted after it heals, or the sender's end times out. When a process is
+// killed, its peers see their streams close. After a power cut they see nothing.
 #ifndef TESTS_SIM_SIM_NET_H
 #define TESTS_SIM_SIM_NET_H
 
@@ -15,28 +15,28 @@ struct sim_stream;
 
 struct sim_net {
     size_t node_count;
-    uint64_t min_ms, max_ms;    // one way
-    unsigned loss, twice;       // of datagrams, per mille
+    uint64_t min_ms, max_ms;    // range of one-way latency
+    unsigned loss, duplication; // datagram loss and duplication rates, per mille
     bool *cuts;                 // owned; [from * node_count + to]
-    bool *blocks;               // owned; the same, of datagrams alone
-    size_t datagram_max;        // larger ones are lost without a word
-    struct sim_stream *streams; // owned; a list
-    uint64_t accepted;          // numbers of accepted ends are even
-    uint64_t call_count;        // datagrams to everybody
+    bool *blocks;               // owned; like `cuts`, for datagrams only
+    size_t datagram_max;        // larger datagrams are silently dropped
+    struct sim_stream *streams; // owned; linked list
+    uint64_t accepted;          // last number given to an accepted stream; always even
+    uint64_t broadcast_count;   // number of broadcast datagrams
     uint64_t datagram_count, datagram_bytes, stream_count, stream_bytes;
 };
 
 struct sim_net *sim_net_new(size_t node_count) WARN_UNUSED;
 void sim_net_free(struct sim_net *net);
 
-void sim_net_cut(struct sim *sim, size_t from, size_t to); // one way
-// Datagrams between two machines are lost, both ways; streams go on.
+void sim_net_cut(struct sim *sim, size_t from, size_t to); // one direction only
+// Drops datagrams between two machines in both directions. Streams keep working.
 void sim_net_block(struct sim *sim, size_t one, size_t other);
 void sim_net_heal(struct sim *sim, size_t from, size_t to);
 void sim_net_heal_all(struct sim *sim);
 bool sim_net_reaches(const struct sim *sim, size_t from, size_t to);
 
-// What a node's process does.
+// Network operations of a node's process.
 void sim_net_datagram(struct sim_node *from, const struct address *to, struct bytes data);
 void sim_net_open(struct sim_node *from, uint64_t stream, const struct address *to);
 void sim_net_send(struct sim_node *from, uint64_t stream, struct bytes data);

@@ -8,22 +8,22 @@
 #include <string.h>
 
 enum {
-    HELD_MAX = 512,       // what waits in the sockets of a stopped process; more is lost
-    SPIN_MAX = 1000,      // timers of one core in one millisecond: it runs in circles
-    SERVICE_MIN_MS = 200, // from power to the agent
+    HELD_MAX = 512,       // socket backlog of a stopped process; further datagrams are dropped
+    SPIN_MAX = 1000,      // more timer events than this in 1 ms mean a busy loop
+    SERVICE_MIN_MS = 200, // delay from power-on to agent start
     SERVICE_MAX_MS = 900,
-    GAP_MS = 1500,    // who stood still for longer takes its jobs anew
-    FRAMES_MS = 10,   // what was said to the runner has arrived
-    BACK_MS = 60000,  // a runner sees that its clock was set back by more
-    AGAIN_MS = 50,    // a process that ends itself writes what it has to
-    UPTIME_MS = 1000, // clocks do not begin at zero
-    ERROR_MS = 20,    // of a clock that a time source keeps right
+    GAP_MS = 1500,    // after a longer pause, a node must take its jobs over again
+    FRAMES_MS = 10,   // maximum delivery time of a frame to the runner
+    BACK_MS = 60000,  // the runner detects backward clock steps larger than this
+    RESTART_MS = 50,  // time for a restarting process to finish its writes
+    UPTIME_MS = 1000, // monotonic time at boot
+    ERROR_MS = 20,    // error bound of a synchronized clock
 };
 
-#define BUILT_MS (40LL * 24 * 3600 * 1000) // before the world begins
+#define BUILT_MS (40LL * 24 * 3600 * 1000) // age of the build when the simulation starts
 
-struct sim_letter {
-    struct sim_letter *next;
+struct sim_delivery {
+    struct sim_delivery *next;
     struct sim_node *node;
     uint64_t process;
     struct event event;
@@ -46,10 +46,10 @@ struct sim_node *sim_node_new(struct sim *sim, size_t index)
 
 static void drop_held(struct sim_node *node)
 {
-    struct sim_letter *letter;
-    while ((letter = node->held_first)) {
-        node->held_first = letter->next;
-        free(letter);
+    struct sim_delivery *delivery;
+    while ((delivery = node->held_first)) {
+        node->held_first = delivery->next;
+        free(delivery);
     }
     node->held_last = NULL;
     node->held_count = 0;
@@ -112,10 +112,10 @@ static void trace_write(struct sim *sim, const struct effect_write *write)
         sim_trace(sim, write->story.what, strlen(write->story.what));
 }
 
-// All that was written before is on the disk by then, or never will be.
-static void begins_again(struct sim *sim, void *thing, uint64_t number)
+// Restarts the network process at its own request. By now, its earlier writes are committed or have failed.
+static void restart_network(struct sim *sim, void *context, uint64_t number)
 {
-    struct sim_node *node = thing;
+    struct sim_node *node = context;
     (void)sim;
     if (!node->core || node->process != number)
         return;
@@ -131,7 +131,7 @@ static void perform(struct sim_node *node, const struct effect *effect)
     case EFFECT_STORE:
         trace_write(sim, &effect->is.write);
         if (effect->is.write.kind == EFFECT_WRITE_STORY)
-            sim_say(sim, "%s: %s %s", node->identity->name, effect->is.write.story.job,
+            sim_log(sim, "%s: %s %s", node->identity->name, effect->is.write.story.job,
                     effect->is.write.story.what);
         sim_disk_write(&node->disk, &effect->is.write);
         return;
@@ -141,8 +141,8 @@ static void perform(struct sim_node *node, const struct effect *effect)
         return;
     case EFFECT_FRAME:
         if (effect->is.frame.kind == FRAME_START)
-            sim_check_asked(sim, node, &effect->is.frame);
-        sim_runner_hear(&node->runner, &effect->is.frame);
+            sim_check_requested(sim, node, &effect->is.frame);
+        sim_runner_receive(&node->runner, &effect->is.frame);
         return;
     case EFFECT_REPLY:
         sim_trace(sim, effect->is.reply.message.data, effect->is.reply.message.size);
@@ -161,20 +161,20 @@ static void perform(struct sim_node *node, const struct effect *effect)
     case EFFECT_NOTICE:
         if (!sim->ignores_wording)
             sim_trace(sim, effect->is.notice.text, strlen(effect->is.notice.text));
-        sim_say(sim, "%s: %s", node->identity->name, effect->is.notice.text);
+        sim_log(sim, "%s: %s", node->identity->name, effect->is.notice.text);
         return;
     case EFFECT_EXIT:
         node->has_left = true;
         return;
-    case EFFECT_AGAIN:
-        sim_after(sim, AGAIN_MS, begins_again, node, node->process);
+    case EFFECT_RESTART:
+        sim_after(sim, RESTART_MS, restart_network, node, node->process);
         return;
     }
 }
 
-static void wake_up(struct sim *sim, void *thing, uint64_t number)
+static void wake_up(struct sim *sim, void *context, uint64_t number)
 {
-    struct sim_node *node = thing;
+    struct sim_node *node = context;
     (void)sim;
     if (number != node->wake || !sim_node_is_up(node))
         return;
@@ -183,7 +183,7 @@ static void wake_up(struct sim *sim, void *thing, uint64_t number)
     sim_node_step(node, &event);
 }
 
-// Timers of the loop: one on each clock, the earlier counts.
+// Schedules the core's next wake-up at the earlier of its monotonic and wall-clock deadlines.
 static void set_timer(struct sim_node *node)
 {
     uint64_t now_ms;
@@ -203,7 +203,7 @@ static void set_timer(struct sim_node *node)
         sim_after(node->sim, delay_ms, wake_up, node, node->wake);
 }
 
-static void watch_spin(struct sim_node *node)
+static void check_busy_loop(struct sim_node *node)
 {
     if (node->spin_ms != node->sim->now_ms) {
         node->spin_ms = node->sim->now_ms;
@@ -215,7 +215,7 @@ static void watch_spin(struct sim_node *node)
     int64_t wall_ms;
     core_deadline(node->core, &now_ms, &wall_ms);
     sim_fail(node->sim,
-             "%s runs in circles: %zu timers in one millisecond; it wants to wake %lld or %lld ms from now",
+             "%s is in a busy loop: %zu timers in one millisecond; next deadlines in %lld and %lld ms",
              node->identity->name, node->spin_count, (long long)(now_ms - sim_node_now_ms(node)),
              (long long)(wall_ms - sim_node_wall_ms(node)));
 }
@@ -232,12 +232,12 @@ void sim_node_step(struct sim_node *node, struct event *event)
     sim->step_count++;
     sim_trace_u64(sim, sim->now_ms << 16 | node->index << 8 | event->kind);
     if (event->kind == EVENT_DEADLINE)
-        watch_spin(node);
+        check_busy_loop(node);
     core_step(node->core, event);
     sim_check_stepped(sim, node);
     while (core_next_effect(node->core, &effect))
         perform(node, &effect);
-    if (node->has_left) // its agent ends, and its jobs with it
+    if (node->has_left) // the agent exits, which ends its jobs
         sim_node_kill(node);
     else
         set_timer(node);
@@ -253,10 +253,10 @@ static void deliver_request(struct sim_node *node, struct event *event, struct b
     arena_deinit(&arena);
 }
 
-static void deliver(struct sim_node *node, const struct sim_letter *letter)
+static void deliver(struct sim_node *node, const struct sim_delivery *delivery)
 {
-    struct event event = letter->event;
-    struct bytes data = bytes_of(letter->bytes, letter->size);
+    struct event event = delivery->event;
+    struct bytes data = bytes_of(delivery->bytes, delivery->size);
     if (event.kind == EVENT_CONTROL) {
         deliver_request(node, &event, data);
         return;
@@ -274,11 +274,11 @@ static void deliver(struct sim_node *node, const struct sim_letter *letter)
     sim_node_step(node, &event);
 }
 
-static void hold(struct sim_node *node, const struct sim_letter *letter)
+static void hold(struct sim_node *node, const struct sim_delivery *delivery)
 {
-    if (node->held_count >= HELD_MAX && letter->event.kind == EVENT_DATAGRAM)
+    if (node->held_count >= HELD_MAX && delivery->event.kind == EVENT_DATAGRAM)
         return;
-    struct sim_letter *kept = base_copy(letter, sizeof *letter + letter->size);
+    struct sim_delivery *kept = base_copy(delivery, sizeof *delivery + delivery->size);
     kept->next = NULL;
     if (node->held_last)
         node->held_last->next = kept;
@@ -288,30 +288,30 @@ static void hold(struct sim_node *node, const struct sim_letter *letter)
     node->held_count++;
 }
 
-static void arrive(struct sim *sim, void *thing, uint64_t number)
+static void arrive(struct sim *sim, void *context, uint64_t number)
 {
-    const struct sim_letter *letter = thing;
-    struct sim_node *node = letter->node;
+    const struct sim_delivery *delivery = context;
+    struct sim_node *node = delivery->node;
     (void)sim;
     (void)number;
-    if (!node->core || node->process != letter->process)
+    if (!node->core || node->process != delivery->process)
         return;
     if (sim_node_is_up(node))
-        deliver(node, letter);
+        deliver(node, delivery);
     else
-        hold(node, letter);
+        hold(node, delivery);
 }
 
 void sim_node_post(struct sim_node *node, uint64_t delay_ms, const struct event *event, struct bytes data)
 {
-    struct sim_letter *letter = base_alloc(1, sizeof *letter + data.size);
-    letter->node = node;
-    letter->process = node->process;
-    letter->event = *event;
-    letter->size = data.size;
+    struct sim_delivery *delivery = base_alloc(1, sizeof *delivery + data.size);
+    delivery->node = node;
+    delivery->process = node->process;
+    delivery->event = *event;
+    delivery->size = data.size;
     if (data.size)
-        memcpy(letter->bytes, data.data, data.size);
-    sim_after_owned(node->sim, delay_ms, arrive, letter);
+        memcpy(delivery->bytes, data.data, data.size);
+    sim_after_owned(node->sim, delay_ms, arrive, delivery);
 }
 
 static void random_bytes(struct sim *sim, uint8_t *out, size_t size)
@@ -320,14 +320,14 @@ static void random_bytes(struct sim *sim, uint8_t *out, size_t size)
         out[i] = (uint8_t)sim_random(sim, 256);
 }
 
-static void tell_time_source(struct sim_node *node)
+static void report_time_source(struct sim_node *node)
 {
     struct event event = {.kind = EVENT_CLOCK,
                           .is.clock = {.is_synchronised = node->has_time_source, .error_ms = ERROR_MS}};
     sim_node_step(node, &event);
 }
 
-void sim_node_begin_network(struct sim_node *node)
+void sim_node_start_network(struct sim_node *node)
 {
     struct sim *sim = node->sim;
     struct address seeds[200];
@@ -355,7 +355,7 @@ void sim_node_begin_network(struct sim_node *node)
            sizeof event.is.boot.datagram_secret);
     random_bytes(sim, event.is.boot.seed, sizeof event.is.boot.seed);
     random_bytes(sim, event.is.boot.instance, sizeof event.is.boot.instance);
-    sim_say(sim, "%s: network process starts, generation %llu", node->identity->name,
+    sim_log(sim, "%s: network process starts, generation %llu", node->identity->name,
             (unsigned long long)node->generation);
     node->core = core_new();
     node->process++;
@@ -364,7 +364,7 @@ void sim_node_begin_network(struct sim_node *node)
     sim_check_booted(sim, node);
     sim_node_step(node, &event);
     if (node->has_time_source)
-        tell_time_source(node);
+        report_time_source(node);
     sim_disk_attach(&node->disk);
 }
 
@@ -372,7 +372,7 @@ void sim_node_end_network(struct sim_node *node)
 {
     if (!node->core)
         return;
-    sim_check_ceased(node->sim, node);
+    sim_check_exited(node->sim, node);
     core_free(node->core);
     node->core = NULL;
     node->process++;
@@ -380,13 +380,13 @@ void sim_node_end_network(struct sim_node *node)
     node->gap_ms = 0;
     drop_held(node);
     sim_disk_detach(&node->disk);
-    sim_people_lose(node->sim, node);
+    sim_clients_drop(node->sim, node);
     sim_net_end_process(node, node->is_on);
 }
 
-static void service_starts(struct sim *sim, void *thing, uint64_t number)
+static void start_service(struct sim *sim, void *context, uint64_t number)
 {
-    struct sim_node *node = thing;
+    struct sim_node *node = context;
     (void)sim;
     if (node->is_on && node->boot == number)
         sim_node_start(node);
@@ -401,15 +401,15 @@ void sim_node_switch_on(struct sim_node *node)
     node->boot++;
     node->on_ms = sim->now_ms;
     node->asleep_ms = 0;
-    sim_say(sim, "%s: switched on", node->identity->name);
-    sim_after(sim, sim_between(sim, SERVICE_MIN_MS, SERVICE_MAX_MS), service_starts, node, node->boot);
+    sim_log(sim, "%s: powered on", node->identity->name);
+    sim_after(sim, sim_between(sim, SERVICE_MIN_MS, SERVICE_MAX_MS), start_service, node, node->boot);
 }
 
 void sim_node_power_cut(struct sim_node *node)
 {
     if (!node->is_on)
         return;
-    sim_say(node->sim, "%s: power cut", node->identity->name);
+    sim_log(node->sim, "%s: power cut", node->identity->name);
     node->is_on = node->is_asleep = node->is_stopped = false;
     sim_node_end_network(node);
     sim_runner_power_cut(&node->runner);
@@ -419,7 +419,7 @@ void sim_node_kill(struct sim_node *node)
 {
     if (!node->is_on)
         return;
-    sim_say(node->sim, "%s: killed", node->identity->name);
+    sim_log(node->sim, "%s: killed", node->identity->name);
     node->is_stopped = false;
     sim_node_end_network(node);
     sim_runner_kill(&node->runner);
@@ -435,12 +435,12 @@ void sim_node_kill_network(struct sim_node *node)
 {
     if (!node->core)
         return;
-    sim_say(node->sim, "%s: network process killed", node->identity->name);
+    sim_log(node->sim, "%s: network process killed", node->identity->name);
     sim_node_end_network(node);
     sim_runner_network_died(&node->runner);
 }
 
-// Stopped or asleep: nothing moves. Returns whether it did until now.
+// Starts a pause (stop or sleep). Returns false if the node is off or already paused.
 static bool freeze(struct sim_node *node)
 {
     if (!node->is_on || node->is_stopped || node->is_asleep)
@@ -459,18 +459,18 @@ static void thaw(struct sim_node *node)
         node->gap_end_ms = node->sim->now_ms;
     node->wake_ms = UINT64_MAX;
     uint64_t process = node->process;
-    if (sim_chance(node->sim, 500)) { // the timer may come first or last
+    if (sim_chance(node->sim, 500)) { // the timer may fire before or after the held events
         struct event event = {.kind = EVENT_DEADLINE};
         sim_node_step(node, &event);
     }
-    struct sim_letter *letter;
-    while (node->process == process && (letter = node->held_first)) {
-        node->held_first = letter->next;
+    struct sim_delivery *delivery;
+    while (node->process == process && (delivery = node->held_first)) {
+        node->held_first = delivery->next;
         if (!node->held_first)
             node->held_last = NULL;
         node->held_count--;
-        deliver(node, letter);
-        free(letter);
+        deliver(node, delivery);
+        free(delivery);
     }
     if (node->process != process)
         return;
@@ -483,8 +483,8 @@ void sim_node_stop(struct sim_node *node)
 {
     if (!freeze(node))
         return;
-    sim_check_uneasy(node->sim);
-    sim_say(node->sim, "%s: stopped", node->identity->name);
+    sim_check_disturbed(node->sim);
+    sim_log(node->sim, "%s: stopped", node->identity->name);
     node->is_stopped = true;
 }
 
@@ -492,8 +492,8 @@ void sim_node_continue(struct sim_node *node)
 {
     if (!node->is_stopped)
         return;
-    sim_check_uneasy(node->sim);
-    sim_say(node->sim, "%s: continued", node->identity->name);
+    sim_check_disturbed(node->sim);
+    sim_log(node->sim, "%s: continued", node->identity->name);
     node->is_stopped = false;
     thaw(node);
 }
@@ -502,8 +502,8 @@ void sim_node_sleep(struct sim_node *node)
 {
     if (!freeze(node))
         return;
-    sim_check_uneasy(node->sim);
-    sim_say(node->sim, "%s: asleep", node->identity->name);
+    sim_check_disturbed(node->sim);
+    sim_log(node->sim, "%s: asleep", node->identity->name);
     node->is_asleep = true;
     node->asleep_since_ms = node->sim->now_ms;
 }
@@ -512,8 +512,8 @@ void sim_node_wake(struct sim_node *node)
 {
     if (!node->is_asleep)
         return;
-    sim_check_uneasy(node->sim);
-    sim_say(node->sim, "%s: awake", node->identity->name);
+    sim_check_disturbed(node->sim);
+    sim_log(node->sim, "%s: awake", node->identity->name);
     node->asleep_ms += node->sim->now_ms - node->asleep_since_ms;
     node->is_asleep = false;
     thaw(node);
@@ -526,11 +526,11 @@ void sim_node_step_clock(struct sim_node *node, int64_t by_ms)
         node->clock_set_ms = node->sim->now_ms + FRAMES_MS;
     if (by_ms < -BACK_MS && node->runner.is_running)
         sim_runner_forget_ahead(&node->runner);
-    sim_check_uneasy(node->sim);
-    sim_say(node->sim, "%s: clock steps by %lld ms", node->identity->name, (long long)by_ms);
+    sim_check_disturbed(node->sim);
+    sim_log(node->sim, "%s: clock steps by %lld ms", node->identity->name, (long long)by_ms);
     if (!sim_node_is_up(node))
         return;
-    struct event event = {.kind = EVENT_DEADLINE}; // the wall timer tells that it was set
+    struct event event = {.kind = EVENT_DEADLINE}; // a clock step fires the wall-clock timer
     node->wake_ms = UINT64_MAX;
     sim_node_step(node, &event);
 }
@@ -539,20 +539,20 @@ void sim_node_set_time_source(struct sim_node *node, bool has_one)
 {
     node->has_time_source = has_one;
     if (sim_node_is_up(node))
-        tell_time_source(node);
+        report_time_source(node);
 }
 
-// The core is told a moment later, when the kernel has settled.
+// Changes the node's address. The core is notified 50 ms later, as if by the kernel.
 void sim_node_move(struct sim_node *node)
 {
     struct sim *sim = node->sim;
     struct address *address = &sim->fleet->identities[node->index].address;
     struct event event = {.kind = EVENT_ADDRESSES};
-    sim_check_uneasy(sim);
+    sim_check_disturbed(sim);
     node->moves++;
     address->ip[1] = (uint8_t)(1 + node->moves / 256);
     address->ip[2] = (uint8_t)(node->moves % 256);
-    sim_say(sim, "%s: is at 10.%d.%d.%d now", node->identity->name, address->ip[1], address->ip[2],
+    sim_log(sim, "%s: address is now 10.%d.%d.%d", node->identity->name, address->ip[1], address->ip[2],
             address->ip[3]);
     event.is.addresses.items = address;
     event.is.addresses.count = 1;

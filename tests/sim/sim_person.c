@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-enum { PATIENCE_MS = 10000 };
+enum { TIMEOUT_MS = 10000 };
 
 void sim_answer_free(struct sim_answer *answer)
 {
@@ -17,11 +17,11 @@ void sim_answer_free(struct sim_answer *answer)
     free(answer);
 }
 
-void sim_people_deinit(struct sim_people *people)
+void sim_clients_deinit(struct sim_clients *clients)
 {
-    for (size_t i = 0; i < people->count; i++)
-        sim_answer_free(people->answers[i]);
-    free(people->answers);
+    for (size_t i = 0; i < clients->count; i++)
+        sim_answer_free(clients->answers[i]);
+    free(clients->answers);
 }
 
 static void finish(struct sim_answer *answer, uint32_t exit_status, const char *text)
@@ -31,18 +31,18 @@ static void finish(struct sim_answer *answer, uint32_t exit_status, const char *
     snprintf(answer->text, sizeof answer->text, "%s", text);
 }
 
-void sim_people_lose(struct sim *sim, const struct sim_node *node)
+void sim_clients_drop(struct sim *sim, const struct sim_node *node)
 {
-    for (size_t i = 0; i < sim->people->count; i++)
-        if (sim->people->answers[i]->node == node && !sim->people->answers[i]->is_done)
-            finish(sim->people->answers[i], 3, "the node died");
+    for (size_t i = 0; i < sim->clients->count; i++)
+        if (sim->clients->answers[i]->node == node && !sim->clients->answers[i]->is_done)
+            finish(sim->clients->answers[i], 3, "the node died");
 }
 
 static struct sim_answer *find(const struct sim *sim, uint64_t client)
 {
-    for (size_t i = 0; i < sim->people->count; i++)
-        if (sim->people->answers[i]->client == client)
-            return sim->people->answers[i];
+    for (size_t i = 0; i < sim->clients->count; i++)
+        if (sim->clients->answers[i]->client == client)
+            return sim->clients->answers[i];
     return NULL;
 }
 
@@ -58,7 +58,7 @@ void sim_person_reply(struct sim *sim, uint64_t client, struct bytes message, bo
     assert(outcome == 0);
     if (last)
         finish(answer, reply.exit_status, reply.text);
-    if (reply.kind == CONTROL_REPLY_LOG) { // this person reads fast
+    if (reply.kind == CONTROL_REPLY_LOG) { // the client drains its socket immediately
         const struct event event = {.kind = EVENT_CONTROL_DRAINED, .is.control.client = client};
         sim_node_post(answer->node, 1, &event, (struct bytes){0});
     }
@@ -87,23 +87,23 @@ static bool is_done(struct sim *sim, void *context)
 
 static void forget(struct sim *sim, const struct sim_answer *answer)
 {
-    struct sim_people *people = sim->people;
-    for (size_t i = 0; i < people->count; i++) {
-        if (people->answers[i] != answer)
+    struct sim_clients *clients = sim->clients;
+    for (size_t i = 0; i < clients->count; i++) {
+        if (clients->answers[i] != answer)
             continue;
-        people->answers[i] = people->answers[--people->count];
+        clients->answers[i] = clients->answers[--clients->count];
         return;
     }
 }
 
-struct sim_answer *sim_person_begin(struct sim *sim, struct sim_node *node,
-                                    const struct control_request *request)
+struct sim_answer *sim_person_send(struct sim *sim, struct sim_node *node,
+                                   const struct control_request *request)
 {
-    struct sim_people *people = sim->people;
-    GROW(people->answers, people->count + 1, people->capacity);
+    struct sim_clients *clients = sim->clients;
+    GROW(clients->answers, clients->count + 1, clients->capacity);
     struct sim_answer *answer = base_alloc(1, sizeof *answer);
-    people->answers[people->count++] = answer;
-    answer->client = ++people->client;
+    clients->answers[clients->count++] = answer;
+    answer->client = ++clients->client;
     answer->node = node;
     if (!node->core) {
         finish(answer, 3, "no agent");
@@ -129,11 +129,11 @@ void sim_person_hang_up(struct sim *sim, struct sim_answer *answer)
     sim_answer_free(answer);
 }
 
-struct sim_answer *sim_person_ask(struct sim *sim, struct sim_node *node,
-                                  const struct control_request *request)
+struct sim_answer *sim_person_request(struct sim *sim, struct sim_node *node,
+                                      const struct control_request *request)
 {
-    struct sim_answer *answer = sim_person_begin(sim, node, request);
-    (void)sim_run_until(sim, is_done, answer, PATIENCE_MS);
+    struct sim_answer *answer = sim_person_send(sim, node, request);
+    (void)sim_run_until(sim, is_done, answer, TIMEOUT_MS);
     forget(sim, answer);
     return answer;
 }
@@ -142,20 +142,21 @@ enum sim_put sim_person_put(struct sim *sim, struct sim_node *node, struct sim_r
 {
     struct bytes records[] = {buffer_view(&record.envelope)};
     const struct control_request request = {.kind = CONTROL_PUT, .records = records, .record_count = 1};
-    struct sim_answer *answer = sim_person_ask(sim, node, &request);
+    struct sim_answer *answer = sim_person_request(sim, node, &request);
     bool is_known =
-        answer->is_done && answer->exit_status != 3 && answer->exit_status != 5; // no agent, in part
+        // 3 = no agent, 5 = incomplete
+        answer->is_done && answer->exit_status != 3 && answer->exit_status != 5;
     enum sim_put outcome = is_known ? SIM_PUT_REFUSED : SIM_PUT_UNANSWERED;
     struct arena arena = {0};
     struct control_reply reply;
     struct envelope envelope;
     if (!envelope_parse(records[0], &envelope))
-        sim_say(sim, "a person gives %s a record of kind %02x%s", node->identity->name, envelope.kind,
-                outcome == SIM_PUT_UNANSWERED ? ", in vain" : "");
+        sim_log(sim, "a client sends %s a record of kind %02x%s", node->identity->name, envelope.kind,
+                outcome == SIM_PUT_UNANSWERED ? ", without a reply" : "");
     if (answer->count) {
         sim_answer_get(answer, 0, &arena, &reply);
         if (reply.is.put.outcome == CONTROL_PUT_REFUSED)
-            sim_say(sim, "%s refuses a record: %s", node->identity->name, reply.is.put.text);
+            sim_log(sim, "%s rejects a record: %s", node->identity->name, reply.is.put.text);
         outcome = reply.is.put.outcome == CONTROL_PUT_ADDED   ? SIM_PUT_ADDED
                   : reply.is.put.outcome == CONTROL_PUT_KNOWN ? SIM_PUT_KNOWN
                                                               : SIM_PUT_REFUSED;

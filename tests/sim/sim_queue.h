@@ -1,4 +1,4 @@
-// sim_queue.h - the rules of the run queue, held against what the simulated processes really do.
+// sim_queue.h - checks the run queue's invariants against the simulated processes.
 #ifndef TESTS_SIM_SIM_QUEUE_H
 #define TESTS_SIM_SIM_QUEUE_H
 
@@ -7,7 +7,8 @@ struct sim_node;
 struct sim_run;
 
 void sim_queue_started(struct sim_node *node, const struct sim_run *run, const struct definition *definition);
-void sim_queue_frozen(struct sim_node *node, const struct sim_run *run); // its runner is told to
+// Called when the runner is told to freeze a run
+void sim_queue_frozen(struct sim_node *node, const struct sim_run *run);
 void sim_queue_stepped(struct sim_node *node);
 
 #endif

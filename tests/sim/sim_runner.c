@@ -12,22 +12,22 @@
 #include <string.h>
 
 enum {
-    FRAME_MAX_MS = 2, // a frame takes up to this long
+    FRAME_MAX_MS = 2, // maximum delivery time of a frame
     FORK_MIN_MS = 20,
     FORK_MAX_MS = 120,
     BACK_OFF_MIN_MS = 100,
     BACK_OFF_MAX_MS = 30000,
-    STEADY_MS = 60000, // up this long: the next restart is quick again
+    STEADY_MS = 60000, // this much uptime resets the restart backoff
     HEARTBEAT_MS = 1000,
-    SILENT_MS = 5000, // a network process that says nothing is replaced
-    FRESH_MS = 2000,  // older STARTs are stale
+    SILENT_MS = 5000, // a network process that is silent this long is replaced
+    FRESH_MS = 2000,  // older START frames are stale
     GAP_MS = 1000,
     LATE_MS = 60000,
     RERUN_COUNT = 2,
 };
 
-struct sim_parcel {
-    struct sim_parcel *next;
+struct sim_transit {
+    struct sim_transit *next;
     struct sim_runner *runner;
     uint64_t forks;
     size_t size;
@@ -38,7 +38,7 @@ void sim_runner_init(struct sim_runner *runner, struct sim_node *node)
 {
     const struct sim_fleet *fleet = node->sim->fleet;
     *runner = (struct sim_runner){.node = node, .back_off_ms = BACK_OFF_MIN_MS};
-    table_init(&runner->floors);
+    table_init(&runner->table);
     int outcome =
         authority_log_init(&runner->authority, buffer_view(&fleet->records[0].envelope), &fleet->id);
     assert(outcome == 0);
@@ -46,10 +46,10 @@ void sim_runner_init(struct sim_runner *runner, struct sim_node *node)
 
 static void drop_held(struct sim_runner *runner)
 {
-    struct sim_parcel *parcel;
-    while ((parcel = runner->held_first)) {
-        runner->held_first = parcel->next;
-        free(parcel);
+    struct sim_transit *transit;
+    while ((transit = runner->held_first)) {
+        runner->held_first = transit->next;
+        free(transit);
     }
     runner->held_last = NULL;
 }
@@ -60,16 +60,16 @@ void sim_runner_deinit(struct sim_runner *runner)
     for (size_t i = 0; i < runner->run_count; i++)
         free(runner->runs[i]);
     free(runner->runs);
-    table_deinit(&runner->floors);
+    table_deinit(&runner->table);
     authority_log_deinit(&runner->authority);
 }
 
-static bool is_still(const struct sim_runner *runner)
+static bool is_paused(const struct sim_runner *runner)
 {
     return runner->node->is_stopped || runner->node->is_asleep;
 }
 
-void sim_runner_say(struct sim_runner *runner, const struct frame *frame)
+void sim_runner_send(struct sim_runner *runner, const struct frame *frame)
 {
     struct sim *sim = runner->node->sim;
     struct buffer bytes = {0};
@@ -88,12 +88,12 @@ void sim_runner_forget_ahead(struct sim_runner *runner)
     for (size_t i = 0; i < runner->run_count; i++) {
         struct sim_run *run = runner->runs[i];
         run->is_undone |= run->start.due_ms > sim_node_wall_ms(runner->node);
-        if (run->is_undone) // perhaps wrongly: this clock may be behind
+        if (run->is_undone) // possibly by mistake, if this clock is behind
             sim_check_undone(runner->node->sim, runner->node, run);
     }
 }
 
-static void say_hello(struct sim_runner *runner)
+static void send_hello(struct sim_runner *runner)
 {
     struct frame hello = {.kind = FRAME_HELLO,
                           .build = "sim",
@@ -101,44 +101,44 @@ static void say_hello(struct sim_runner *runner)
                           .is_root = true,
                           .slots = runner->is_broken ? 0 : LIMIT_RUNNING_COUNT_MAX};
     sim_node_boot_id(runner->node, hello.boot);
-    sim_runner_say(runner, &hello);
+    sim_runner_send(runner, &hello);
 }
 
 void sim_runner_break(struct sim_runner *runner)
 {
     runner->is_broken = true;
-    say_hello(runner);
+    send_hello(runner);
 }
 
-static void say_heartbeat(struct sim_runner *runner)
+static void send_heartbeat(struct sim_runner *runner)
 {
     const struct frame frame = {.kind = FRAME_HEARTBEAT, .accepts_starts = !runner->needs_resume};
-    sim_runner_say(runner, &frame);
+    sim_runner_send(runner, &frame);
 }
 
-static void beat(struct sim *sim, void *thing, uint64_t number)
+static void beat(struct sim *sim, void *context, uint64_t number)
 {
-    struct sim_runner *runner = thing;
+    struct sim_runner *runner = context;
     if (!runner->is_running || number != runner->number)
         return;
-    if (!is_still(runner))
-        say_heartbeat(runner);
+    if (!is_paused(runner))
+        send_heartbeat(runner);
     sim_after(sim, HEARTBEAT_MS, beat, runner, number);
 }
 
-static void fork_network(struct sim *sim, void *thing, uint64_t number)
+static void fork_network(struct sim *sim, void *context, uint64_t number)
 {
-    struct sim_runner *runner = thing;
+    struct sim_runner *runner = context;
     if (!runner->is_running || number != runner->forks || runner->node->core || runner->node->has_left)
         return;
-    if (is_still(runner)) { // who stands still starts nothing
+    if (is_paused(runner)) { // a paused runner cannot fork
         sim_after(sim, FORK_MAX_MS, fork_network, runner, number);
         return;
     }
-    sim_node_begin_network(runner->node);
-    say_hello(runner);
-    sim_runner_tell_runs(runner);
-    say_heartbeat(runner);
+    sim_node_start_network(runner->node);
+    send_hello(runner);
+    sim_runner_report_runs(runner);
+    send_heartbeat(runner);
 }
 
 void sim_runner_start(struct sim_runner *runner)
@@ -151,7 +151,7 @@ void sim_runner_start(struct sim_runner *runner)
     runner->forks++;
     runner->needs_resume = false;
     runner->back_off_ms = BACK_OFF_MIN_MS;
-    sim_runner_lose_runs(runner); // found in the journal, without a process
+    sim_runner_lose_runs(runner); // journal entries without a process
     sim_after(sim, sim_between(sim, FORK_MIN_MS, FORK_MAX_MS), fork_network, runner, runner->forks);
     sim_after(sim, HEARTBEAT_MS, beat, runner, runner->number);
 }
@@ -194,9 +194,9 @@ void sim_runner_network_died(struct sim_runner *runner)
     runner->back_off_ms = MIN_OF(2 * runner->back_off_ms, (uint64_t)BACK_OFF_MAX_MS);
 }
 
-// --- what the network process says ---
+// --- frames from the network process ---
 
-static void take_record(struct sim_runner *runner, struct bytes bytes)
+static void handle_record(struct sim_runner *runner, struct bytes bytes)
 {
     struct envelope envelope;
     uint64_t needed;
@@ -204,49 +204,49 @@ static void take_record(struct sim_runner *runner, struct bytes bytes)
     assert(outcome == 0);
     if (envelope.kind == ENVELOPE_AUTHORITY) {
         outcome = authority_log_add(&runner->authority, bytes, &needed);
-        table_recheck(&runner->floors, &runner->authority);
+        table_recheck(&runner->table, &runner->authority);
     } else if (envelope.kind >= ENVELOPE_DEFINITION && envelope.kind <= ENVELOPE_ORDER) {
-        outcome = table_restore(&runner->floors, &runner->authority, bytes);
+        outcome = table_restore(&runner->table, &runner->authority, bytes);
     }
     if (outcome > TABLE_SUPERSEDED)
-        sim_say(runner->node->sim, "%s: its runner refuses a record: %d", runner->node->identity->name,
+        sim_log(runner->node->sim, "%s: the runner rejects a record: %d", runner->node->identity->name,
                 outcome);
 }
 
-struct verdict {
+struct denial {
     uint8_t rule;
     const char *reason;
 };
 
-static struct verdict check_fresh(const struct sim_runner *runner, const struct frame_start *start)
+static struct denial check_fresh(const struct sim_runner *runner, const struct frame_start *start)
 {
     if (runner->needs_resume)
-        return (struct verdict){0, "waits for RESUME"};
+        return (struct denial){0, "waits for RESUME"};
     if (sim_node_boottime_ns(runner->node) - start->sent_boottime_ns > FRESH_MS * UINT64_C(1000000))
-        return (struct verdict){0, "stale"};
-    return (struct verdict){0, NULL};
+        return (struct denial){0, "stale"};
+    return (struct denial){0, NULL};
 }
 
-static struct verdict check_definition(const struct sim_runner *runner, const struct frame_start *start,
-                                       const struct definition *definition)
+static struct denial check_definition(const struct sim_runner *runner, const struct frame_start *start,
+                                      const struct definition *definition)
 {
     const struct table_job *row =
-        table_find_job(&runner->floors, definition->namespace_name, definition->name);
+        table_find_job(&runner->table, definition->namespace_name, definition->name);
     if (!row || !row->active || !hash_equal(&row->active->id.hash, &start->definition))
-        return (struct verdict){1, "not the definition in force"};
+        return (struct denial){1, "not the definition in force"};
     if (table_job_is_paused(row, sim_node_wall_ms(runner->node)))
-        return (struct verdict){1, "paused"};
+        return (struct denial){1, "paused"};
     if (!table_job_is_runnable(row))
-        return (struct verdict){2, "not permitted"};
+        return (struct denial){2, "not permitted"};
     if (definition->node[0] && strcmp(definition->node, runner->node->identity->name) != 0)
-        return (struct verdict){3, "not for this node"};
+        return (struct denial){3, "not for this node"};
     if (start->part.count != definition->parts.count ||
         (definition->parts.kind == PARTS_ROLLING && !start->targeted))
-        return (struct verdict){3, "not one of its parts"};
-    return (struct verdict){0, NULL};
+        return (struct denial){3, "not one of its parts"};
+    return (struct denial){0, NULL};
 }
 
-// How late a due time may still start; DECISION 21.
+// Returns how long after its due time a run may still start.
 static int64_t lateness_ms(const struct frame_start *start, const struct definition *definition)
 {
     if (start->cause == FRAME_QUEUED || start->cause == FRAME_RETRY || definition->parts.kind)
@@ -259,90 +259,91 @@ static int64_t lateness_ms(const struct frame_start *start, const struct definit
     return window_ms + (int64_t)(definition->jitter_ms + definition->catch_up_spread_ms);
 }
 
-static struct verdict check_interval(const struct sim_runner *runner, const struct frame_start *start,
-                                     const struct definition_trigger *trigger)
+static struct denial check_interval(const struct sim_runner *runner, const struct frame_start *start,
+                                    const struct definition_trigger *trigger)
 {
     for (size_t i = runner->run_count; i-- > 0;) {
         const struct sim_run *run = runner->runs[i];
         if (hash_equal(&run->start.definition, &start->definition) && run->start.trigger == start->trigger &&
             run->start.due_ms != start->due_ms &&
             run->started_ms + trigger->period_ms > runner->node->sim->now_ms)
-            return (struct verdict){4, "sooner than its period"};
+            return (struct denial){4, "sooner than its period"};
     }
-    return (struct verdict){0, NULL};
+    return (struct denial){0, NULL};
 }
 
-// What has no due time: its cause is recomputed from what the machine and its records say.
-static struct verdict check_happening(const struct sim_runner *runner, const struct frame_start *start,
-                                      const struct definition_trigger *trigger)
+// Checks a start that has no due time. For a boot trigger, recomputes the cause from the machine's boot id.
+static struct denial check_event(const struct sim_runner *runner, const struct frame_start *start,
+                                 const struct definition_trigger *trigger)
 {
     uint8_t boot[BOOT_ID_SIZE];
     sim_node_boot_id(runner->node, boot);
     const struct hash of_boot = boot_cause(boot, &runner->node->identity->id);
     if (trigger->kind == DEFINITION_BOOT && !hash_equal(&start->cause_record, &of_boot))
-        return (struct verdict){4, "not of this boot"};
+        return (struct denial){4, "not of this boot"};
     if (trigger->kind == DEFINITION_BOOT && sim_node_boottime_ns(runner->node) / 1000000 < trigger->delay_ms)
-        return (struct verdict){4, "too soon after the boot"};
-    return (struct verdict){0, NULL};
+        return (struct denial){4, "too soon after the boot"};
+    return (struct denial){0, NULL};
 }
 
-static struct verdict check_due(const struct sim_runner *runner, const struct frame_start *start,
-                                const struct definition *definition)
+static struct denial check_due(const struct sim_runner *runner, const struct frame_start *start,
+                               const struct definition *definition)
 {
     int64_t wall_ms = sim_node_wall_ms(runner->node) + start->clock_offset_ms;
-    if (start->trigger == FRAME_TRIGGER_ORDER)
-        return (struct verdict){0, NULL};
+    if (start->trigger == FRAME_TRIGGER_MANUAL)
+        return (struct denial){0, NULL};
     if (start->clock_offset_ms &&
         (definition->triggers[start->trigger].kind == DEFINITION_CRON ||
          definition->triggers[start->trigger].kind == DEFINITION_AT || definition->blackout_count))
-        return (struct verdict){4, "it goes by the clock"};
+        return (struct denial){4, "it goes by the clock"};
     if (start->due_ms == 0 && !hash_is_zero(&start->cause_record))
-        return check_happening(runner, start, &definition->triggers[start->trigger]);
+        return check_event(runner, start, &definition->triggers[start->trigger]);
     bool is_backfill = start->due_ms && !hash_is_zero(&start->cause_record);
     if (is_backfill && sim_jobs_was_due(runner->node->sim, &start->definition, start->due_ms))
-        return (struct verdict){0, NULL};
+        return (struct denial){0, NULL};
     if (is_backfill || !sim_jobs_is_due(runner->node->sim, &start->definition, start->due_ms))
-        return (struct verdict){4, "not a due time"};
+        return (struct denial){4, "not a due time"};
     if (start->due_ms > wall_ms)
-        return (struct verdict){4, "it lies ahead"};
+        return (struct denial){4, "it lies ahead"};
     if (definition->triggers[start->trigger].from_end)
         return check_interval(runner, start, &definition->triggers[start->trigger]);
     if (start->due_ms + lateness_ms(start, definition) < wall_ms)
-        return (struct verdict){4, "too late"};
+        return (struct denial){4, "too late"};
     uint64_t expires_ms = definition->triggers[start->trigger].expires_ms;
     if (expires_ms && start->attempt == 1 && start->due_ms + (int64_t)expires_ms < wall_ms)
-        return (struct verdict){4, "after its deadline"};
-    return (struct verdict){0, NULL};
+        return (struct denial){4, "after its deadline"};
+    return (struct denial){0, NULL};
 }
 
-static struct verdict check_attempt(const struct sim_runner *runner, const struct frame_start *start,
-                                    const struct definition *definition, const struct hash *occurrence)
+static struct denial check_attempt(const struct sim_runner *runner, const struct frame_start *start,
+                                   const struct definition *definition, const struct hash *occurrence)
 {
     if (start->attempt <= sim_runner_last_attempt(runner, occurrence, start->clock_offset_ms))
-        return (struct verdict){5, "this attempt was made"};
+        return (struct denial){5, "this attempt was made"};
     bool rolls = definition->parts.kind == PARTS_ROLLING;
     if (start->attempt > (rolls ? LIMIT_ATTEMPT_MAX : 1 + definition->retry_times + RERUN_COUNT))
-        return (struct verdict){5, "too many attempts"};
-    return (struct verdict){0, NULL};
+        return (struct denial){5, "too many attempts"};
+    return (struct denial){0, NULL};
 }
 
 static void deny(struct sim_runner *runner, const struct frame *frame, const struct run_id *run,
-                 const struct verdict *verdict)
+                 const struct denial *denial)
 {
-    struct frame denied = {.kind = FRAME_DENIED, .run = *run, .start = frame->start, .rule = verdict->rule};
-    snprintf(denied.reason, sizeof denied.reason, "%s", verdict->reason);
-    runner->denied[verdict->rule]++;
-    if (verdict->rule < FRAME_RULE_NOT_NOW) // of conditions the core can know nothing
+    struct frame denied = {.kind = FRAME_DENIED, .run = *run, .start = frame->start, .rule = denial->rule};
+    snprintf(denied.reason, sizeof denied.reason, "%s", denial->reason);
+    runner->denied[denial->rule]++;
+    if (denial->rule < FRAME_RULE_NOT_NOW) // the core cannot predict denials due to conditions
         sim_check_denied(runner->node->sim, runner->node, &denied);
-    sim_runner_say(runner, &denied);
+    sim_runner_send(runner, &denied);
 }
 
-static void judge(struct sim_runner *runner, const struct frame *frame, const struct definition *definition)
+static void authorize(struct sim_runner *runner, const struct frame *frame,
+                      const struct definition *definition)
 {
     const struct frame_start *start = &frame->start;
     struct ledger_occurrence occurrence = {
         .life = definition->life,
-        .schedule_version = start->trigger == FRAME_TRIGGER_ORDER ? 0 : definition->schedule_version,
+        .schedule_version = start->trigger == FRAME_TRIGGER_MANUAL ? 0 : definition->schedule_version,
         .trigger = start->trigger,
         .target = start->targeted ? runner->node->identity->id : parts_target(start->part),
         .due_ms = start->due_ms,
@@ -351,35 +352,36 @@ static void judge(struct sim_runner *runner, const struct frame *frame, const st
     struct occurrence_id id = occurrence_id_of(&occurrence);
     struct frame known = *frame;
     known.run = run_id_of(&id, &runner->node->identity->id, start->generation, start->attempt);
-    struct verdict verdict = check_fresh(runner, start);
-    if (!verdict.reason)
-        verdict = check_definition(runner, start, definition);
-    if (!verdict.reason)
-        verdict = check_due(runner, start, definition);
-    if (!verdict.reason)
-        verdict = check_attempt(runner, start, definition, &id.hash);
-    if (!verdict.reason && definition->when.count && runner->when_rule)
-        verdict = (struct verdict){runner->when_rule, runner->when_reading};
-    if (verdict.reason)
-        deny(runner, frame, &known.run, &verdict);
+    struct denial denial = check_fresh(runner, start);
+    if (!denial.reason)
+        denial = check_definition(runner, start, definition);
+    if (!denial.reason)
+        denial = check_due(runner, start, definition);
+    if (!denial.reason)
+        denial = check_attempt(runner, start, definition, &id.hash);
+    if (!denial.reason && definition->when.count && runner->when_rule)
+        denial = (struct denial){runner->when_rule, runner->when_reading};
+    if (denial.reason)
+        deny(runner, frame, &known.run, &denial);
     else
-        sim_runner_begin(runner, &known, definition, &occurrence);
+        sim_runner_spawn(runner, &known, definition, &occurrence);
 }
 
-// The oldest gives way: the network process will ask again.
+// Holds a START until its definition arrives. If the list is full, drops the oldest, which the core will
+// resend.
 static void park(struct sim_runner *runner, const struct frame *start)
 {
     const struct frame need = {.kind = FRAME_NEED, .record = start->start.definition};
     if (runner->parked_count == SIM_RUNNER_PARKED_MAX)
         memmove(runner->parked, runner->parked + 1, --runner->parked_count * sizeof runner->parked[0]);
     runner->parked[runner->parked_count++] = *start;
-    sim_runner_say(runner, &need);
+    sim_runner_send(runner, &need);
 }
 
-static void takeover_start(struct sim_runner *runner, const struct frame *frame)
+static void handle_start(struct sim_runner *runner, const struct frame *frame)
 {
     const struct record_id id = {frame->start.definition};
-    const struct table_record *record = table_find_record(&runner->floors, &id);
+    const struct table_record *record = table_find_record(&runner->table, &id);
     if (!record) {
         park(runner, frame);
         return;
@@ -392,11 +394,11 @@ static void takeover_start(struct sim_runner *runner, const struct frame *frame)
     arena_allow(&arena, envelope.body.size);
     outcome = definition_decode(envelope.body, &arena, &definition);
     assert(outcome == 0);
-    judge(runner, frame, &definition);
+    authorize(runner, frame, &definition);
     arena_deinit(&arena);
 }
 
-// Parked STARTs whose definition has come are judged; what is stale by now is dropped.
+// Checks the parked START frames whose definition has arrived, and drops stale ones.
 static void try_parked(struct sim_runner *runner)
 {
     struct frame parked[SIM_RUNNER_PARKED_MAX];
@@ -406,8 +408,8 @@ static void try_parked(struct sim_runner *runner)
     for (size_t i = 0; i < count; i++) {
         const struct record_id id = {parked[i].start.definition};
         uint64_t age_ns = sim_node_boottime_ns(runner->node) - parked[i].start.sent_boottime_ns;
-        if (table_find_record(&runner->floors, &id))
-            takeover_start(runner, &parked[i]);
+        if (table_find_record(&runner->table, &id))
+            handle_start(runner, &parked[i]);
         else if (age_ns < FRESH_MS * UINT64_C(1000000))
             runner->parked[runner->parked_count++] = parked[i];
     }
@@ -427,7 +429,7 @@ static void send_zone(struct sim_runner *runner, const char *name)
         zone.data = bytes_of(data, fread(data, 1, sizeof data, file));
         fclose(file);
     }
-    sim_runner_say(runner, &zone);
+    sim_runner_send(runner, &zone);
 }
 
 static void want_zone(struct sim_runner *runner, const char *name)
@@ -449,17 +451,17 @@ void sim_runner_set_zones(struct sim_runner *runner, const char *zone_file)
         send_zone(runner, runner->zones_wanted[i]);
 }
 
-static void take_frame(struct sim_runner *runner, const struct frame *frame)
+static void handle_frame(struct sim_runner *runner, const struct frame *frame)
 {
     size_t count;
     const struct run_id *ended;
     switch (frame->kind) {
     case FRAME_RECORD:
-        take_record(runner, frame->data);
+        handle_record(runner, frame->data);
         try_parked(runner);
         return;
     case FRAME_START:
-        takeover_start(runner, frame);
+        handle_start(runner, frame);
         return;
     case FRAME_SIGNAL:
         sim_runner_signal(runner, &frame->run, frame->action);
@@ -469,44 +471,44 @@ static void take_frame(struct sim_runner *runner, const struct frame *frame)
         for (size_t i = 0; i < count; i++)
             sim_runner_acknowledged(runner, &ended[i]);
         return;
-    case FRAME_KEPT:
-        sim_runner_kept(runner, &frame->run, frame->taken[0]);
+    case FRAME_SAVED:
+        sim_runner_kept(runner, &frame->run, frame->consumed[0]);
         return;
-    case FRAME_ZONE_WANT:
+    case FRAME_ZONE_REQUEST:
         want_zone(runner, frame->zone);
         return;
     case FRAME_RESUME:
         if (frame->boottime_ns < runner->gap_end_ns || !runner->needs_resume)
             return;
         runner->needs_resume = false;
-        say_heartbeat(runner);
+        send_heartbeat(runner);
         return;
     default:
         return;
     }
 }
 
-static void take_parcel(struct sim_runner *runner, const struct sim_parcel *parcel)
+static void deliver(struct sim_runner *runner, const struct sim_transit *transit)
 {
     struct frame frame;
-    if (!runner->is_running || parcel->forks != runner->forks)
+    if (!runner->is_running || transit->forks != runner->forks)
         return;
-    int outcome = frame_decode(bytes_of(parcel->bytes, parcel->size), &frame);
+    int outcome = frame_decode(bytes_of(transit->bytes, transit->size), &frame);
     assert(outcome == 0);
-    take_frame(runner, &frame);
+    handle_frame(runner, &frame);
 }
 
-static void arrive(struct sim *sim, void *thing, uint64_t number)
+static void arrive(struct sim *sim, void *context, uint64_t number)
 {
-    const struct sim_parcel *parcel = thing;
-    struct sim_runner *runner = parcel->runner;
+    const struct sim_transit *transit = context;
+    struct sim_runner *runner = transit->runner;
     (void)sim;
     (void)number;
-    if (!is_still(runner)) {
-        take_parcel(runner, parcel);
+    if (!is_paused(runner)) {
+        deliver(runner, transit);
         return;
     }
-    struct sim_parcel *kept = base_copy(parcel, sizeof *parcel + parcel->size);
+    struct sim_transit *kept = base_copy(transit, sizeof *transit + transit->size);
     kept->next = NULL;
     if (runner->held_last)
         runner->held_last->next = kept;
@@ -515,7 +517,7 @@ static void arrive(struct sim *sim, void *thing, uint64_t number)
     runner->held_last = kept;
 }
 
-void sim_runner_hear(struct sim_runner *runner, const struct frame *frame)
+void sim_runner_receive(struct sim_runner *runner, const struct frame *frame)
 {
     struct sim *sim = runner->node->sim;
     struct frame sent = *frame;
@@ -524,19 +526,19 @@ void sim_runner_hear(struct sim_runner *runner, const struct frame *frame)
         sent.boottime_ns = sim_node_boottime_ns(runner->node);
     frame_encode(&sent, &bytes);
     sim_trace(sim, bytes.data, bytes.size);
-    struct sim_parcel *parcel = base_alloc(1, sizeof *parcel + bytes.size);
-    parcel->runner = runner;
-    parcel->forks = runner->forks;
-    parcel->size = bytes.size;
-    memcpy(parcel->bytes, bytes.data, bytes.size);
+    struct sim_transit *transit = base_alloc(1, sizeof *transit + bytes.size);
+    transit->runner = runner;
+    transit->forks = runner->forks;
+    transit->size = bytes.size;
+    memcpy(transit->bytes, bytes.data, bytes.size);
     buffer_deinit(&bytes);
     uint64_t arrives_ms = sim->now_ms + sim_random(sim, FRAME_MAX_MS + 1);
-    runner->hear_ms = MAX_OF(runner->hear_ms, arrives_ms);
-    sim_after_owned(sim, runner->hear_ms - sim->now_ms, arrive, parcel);
+    runner->receive_ms = MAX_OF(runner->receive_ms, arrives_ms);
+    sim_after_owned(sim, runner->receive_ms - sim->now_ms, arrive, transit);
 }
 
-// A gap of its own: nothing starts until the network process has taken its jobs anew. It takes what
-// waited in the socket first or last, as it happens.
+// Resumes the runner after a pause and handles the frames that arrived meanwhile. After a long pause, it
+// starts no runs until the network process has taken its jobs over again and sent RESUME.
 void sim_runner_thaw(struct sim_runner *runner, uint64_t gap_ms)
 {
     if (!runner->is_running)
@@ -544,15 +546,15 @@ void sim_runner_thaw(struct sim_runner *runner, uint64_t gap_ms)
     if (gap_ms > GAP_MS) {
         runner->needs_resume = true;
         runner->gap_end_ns = sim_node_boottime_ns(runner->node);
-        say_heartbeat(runner);
+        send_heartbeat(runner);
     }
-    struct sim_parcel *parcel = runner->held_first;
+    struct sim_transit *transit = runner->held_first;
     runner->held_first = runner->held_last = NULL;
-    while (parcel) {
-        struct sim_parcel *next = parcel->next;
-        take_parcel(runner, parcel);
-        free(parcel);
-        parcel = next;
+    while (transit) {
+        struct sim_transit *next = transit->next;
+        deliver(runner, transit);
+        free(transit);
+        transit = next;
     }
-    sim_runner_look(runner);
+    sim_runner_reap(runner);
 }

@@ -1,4 +1,4 @@
-// sim_runner_jobs.c - the jobs a simulated runner runs: what they say, how they end, and the journal of it.
+// sim_runner_jobs.c - the runs of a simulated runner: their output, exit and journal entries.
 #include "proto/reason.h"
 #include "tests/sim/sim_check.h"
 #include "tests/sim/sim_group.h"
@@ -10,13 +10,13 @@
 #include <string.h>
 
 enum {
-    EARLY_MS = 60000,      // so long before its due time nothing starts but by a wrong clock
-    ENDED_AGAIN_MS = 5000, // until it is acknowledged
-    TELL_MS = 50,          // a run that goes on for so long is told of
-    SYNC_MS = 700,         // of the journal, after a mark
-    TERM_MS = 5,           // a job that hears TERM needs this long to go
-    SAY_PARTS = 4,         // its output comes in so many parts, or more
-    SAY_BYTES = 32768,     // of at most so many bytes
+    EARLY_MS = 60000,      // only a wrong clock starts a run this long before its due time
+    ENDED_AGAIN_MS = 5000, // ENDED is resent at this interval until acknowledged
+    REPORT_MS = 50,        // STARTED is sent for runs that last this long
+    SYNC_MS = 700,         // maximum delay from a journal write to its sync
+    TERM_MS = 5,           // time for a job to exit after SIGTERM
+    CHUNK_COUNT = 4,       // minimum number of output chunks
+    CHUNK_BYTES = 32768,   // maximum size of an output chunk
     PIPE_BYTES = 65536,
     SIGNAL_KILL = 9,
     SIGNAL_TERM = 15,
@@ -34,7 +34,7 @@ static struct sim_work work_of(const struct definition *definition)
         else if (strncmp(word, "spread=", 7) == 0)
             work.spread_ms = (uint64_t)number;
         else if (strncmp(word, "say=", 4) == 0)
-            work.say_bytes = (uint64_t)number;
+            work.output_bytes = (uint64_t)number;
         else if (strncmp(word, "mark=", 5) == 0)
             work.mark_bytes = (uint64_t)number;
         else if (strncmp(word, "exit=", 5) == 0)
@@ -46,9 +46,9 @@ static struct sim_work work_of(const struct definition *definition)
         else if (strcmp(word, "oom") == 0)
             work.is_oom = true;
         else if (strcmp(word, "deaf") == 0)
-            work.is_deaf = true;
+            work.ignores_term = true;
         else if (strcmp(word, "deadly") == 0)
-            work.is_deadly = true;
+            work.crashes_machine = true;
     }
     return work;
 }
@@ -85,16 +85,16 @@ size_t sim_runner_live_count(const struct sim_runner *runner)
     return count;
 }
 
-static void synced(struct sim *sim, void *thing, uint64_t number)
+static void synced(struct sim *sim, void *context, uint64_t number)
 {
-    struct sim_runner *runner = thing;
+    struct sim_runner *runner = context;
     if (number != runner->number)
         return;
     runner->is_dirty = false;
     runner->synced_ms = sim->now_ms;
 }
 
-static void mark(struct sim_runner *runner, bool at_once)
+static void write_journal(struct sim_runner *runner, bool at_once)
 {
     struct sim *sim = runner->node->sim;
     if (at_once)
@@ -111,16 +111,16 @@ static bool is_read(const struct sim_run *run, const struct sim_node *node)
     return node->core && !run->is_silent;
 }
 
-// What lies in the pipe from there on.
-static void hand_over(struct sim_runner *runner, struct sim_run *run, uint64_t from, bool end)
+// Sends the run's output from offset `from` to the network process.
+static void send_output(struct sim_runner *runner, struct sim_run *run, uint64_t from, bool end)
 {
     static uint8_t text[PIPE_BYTES];
     struct sim *sim = runner->node->sim;
-    uint64_t bytes = run->said_bytes - from;
+    uint64_t bytes = run->written_bytes - from;
     for (size_t i = 0; i < bytes; i++)
         text[i] = (from + i) % 64 == 63 ? '\n' : (uint8_t)('a' + (from + i) % 26);
     for (uint64_t i = 0, at = run->work.mark_bytes; at && i < strlen("MARK"); i++)
-        if (at + i >= from && at + i < run->said_bytes)
+        if (at + i >= from && at + i < run->written_bytes)
             text[at + i - from] = (uint8_t) "MARK"[i];
     struct event event = {.kind = EVENT_OUTPUT};
     event.is.output.run = run->id;
@@ -131,94 +131,94 @@ static void hand_over(struct sim_runner *runner, struct sim_run *run, uint64_t f
     sim_node_post(runner->node, runner->frame_ms - sim->now_ms, &event, bytes_of(text, (size_t)bytes));
 }
 
-static void say(struct sim_runner *runner, struct sim_run *run, uint64_t bytes)
+static void write_output(struct sim_runner *runner, struct sim_run *run, uint64_t bytes)
 {
-    uint64_t from = run->said_bytes;
-    run->said_bytes += MIN_OF(bytes, PIPE_BYTES - (from - run->kept_bytes));
-    if (is_read(run, runner->node) && run->said_bytes > from)
-        hand_over(runner, run, from, false);
+    uint64_t from = run->written_bytes;
+    run->written_bytes += MIN_OF(bytes, PIPE_BYTES - (from - run->kept_bytes));
+    if (is_read(run, runner->node) && run->written_bytes > from)
+        send_output(runner, run, from, false);
 }
 
 static void close_output(struct sim_runner *runner, struct sim_run *run)
 {
     run->is_closed = true;
     if (is_read(run, runner->node))
-        hand_over(runner, run, run->said_bytes, true);
+        send_output(runner, run, run->written_bytes, true);
 }
 
-// STARTED or RUNNING, with its pipe.
-static void tell_of(struct sim_runner *runner, struct sim_run *run, enum frame_kind kind)
+// Sends a STARTED or RUNNING frame and connects the run's output pipe.
+static void report_run(struct sim_runner *runner, struct sim_run *run, enum frame_kind kind)
 {
     const struct frame frame = {.kind = kind,
                                 .run = run->id,
                                 .start = run->start,
                                 .pid = run->pid,
                                 .started_ms = run->started_wall_ms,
-                                .taken = {run->kept_bytes}};
-    sim_runner_say(runner, &frame);
+                                .consumed = {run->kept_bytes}};
+    sim_runner_send(runner, &frame);
     run->is_silent = false;
-    if (run->said_bytes > run->kept_bytes)
-        hand_over(runner, run, run->kept_bytes, false);
+    if (run->written_bytes > run->kept_bytes)
+        send_output(runner, run, run->kept_bytes, false);
     if (run->is_closed)
-        hand_over(runner, run, run->said_bytes, true);
+        send_output(runner, run, run->written_bytes, true);
 }
 
-// Most runs are over by now, and were told of by their end alone.
-static void tell_young(struct sim *sim, void *thing, uint64_t number)
+// Sends STARTED if the run is still alive. Shorter runs are reported only by ENDED.
+static void report_started(struct sim *sim, void *context, uint64_t number)
 {
-    struct sim_run *run = thing;
+    struct sim_run *run = context;
     struct sim_runner *runner = &sim->nodes[number >> 32]->runner;
     if (run->state != SIM_RUN_LIVE || !run->is_silent || (uint32_t)runner->forks != (uint32_t)number ||
         !runner->node->core)
         return;
     if (runner->node->is_stopped || runner->node->is_asleep)
-        sim_after(sim, TELL_MS, tell_young, thing, number);
+        sim_after(sim, REPORT_MS, report_started, context, number);
     else
-        tell_of(runner, run, FRAME_STARTED);
+        report_run(runner, run, FRAME_STARTED);
 }
 
-struct part {
+struct chunk {
     struct sim_runner *runner;
     struct run_id id;
     uint64_t bytes;
 };
 
-static void say_part(struct sim *sim, void *thing, uint64_t number)
+static void write_chunk(struct sim *sim, void *context, uint64_t number)
 {
-    const struct part *part = thing;
-    struct sim_run *run = find(part->runner, &part->id);
+    const struct chunk *chunk = context;
+    struct sim_run *run = find(chunk->runner, &chunk->id);
     (void)sim;
     (void)number;
     if (run && run->state == SIM_RUN_LIVE)
-        say(part->runner, run, part->bytes);
+        write_output(chunk->runner, run, chunk->bytes);
 }
 
 static void plan_output(struct sim_runner *runner, const struct sim_run *run, uint64_t for_ms)
 {
-    uint64_t left = run->work.say_bytes;
-    uint64_t count = MAX_OF((uint64_t)SAY_PARTS, (left + SAY_BYTES - 1) / SAY_BYTES);
+    uint64_t left = run->work.output_bytes;
+    uint64_t count = MAX_OF((uint64_t)CHUNK_COUNT, (left + CHUNK_BYTES - 1) / CHUNK_BYTES);
     for (uint64_t i = 0; left && i < count; i++) {
-        struct part *part = base_alloc(1, sizeof *part);
-        *part = (struct part){runner, run->id, left / (count - i)};
-        left -= part->bytes;
-        sim_after_owned(runner->node->sim, for_ms * i / count, say_part, part);
+        struct chunk *chunk = base_alloc(1, sizeof *chunk);
+        *chunk = (struct chunk){runner, run->id, left / (count - i)};
+        left -= chunk->bytes;
+        sim_after_owned(runner->node->sim, for_ms * i / count, write_chunk, chunk);
     }
 }
 
-// --- ends ---
+// --- ending runs ---
 
-static void tell_ended(struct sim *sim, void *thing, uint64_t number)
+static void report_ended(struct sim *sim, void *context, uint64_t number)
 {
-    struct sim_run *run = thing;
+    struct sim_run *run = context;
     struct sim_runner *runner = &sim->nodes[number >> 32]->runner;
     if (run->state != SIM_RUN_ENDED || (uint32_t)runner->forks != (uint32_t)number || !runner->node->core)
-        return; // a new process is told by sim_runner_tell_runs
+        return; // sim_runner_report_runs informs a new process
     if (!runner->node->is_stopped && !runner->node->is_asleep)
-        sim_runner_say(runner, &run->ended);
-    sim_after(sim, ENDED_AGAIN_MS, tell_ended, thing, number);
+        sim_runner_send(runner, &run->ended);
+    sim_after(sim, ENDED_AGAIN_MS, report_ended, context, number);
 }
 
-// The journal has its end; the network process is told until it acknowledges.
+// Writes the run's end to the journal and sends ENDED until the network process acknowledges it.
 static void end(struct sim_runner *runner, struct sim_run *run)
 {
     struct sim_node *node = runner->node;
@@ -240,35 +240,35 @@ static void end(struct sim_runner *runner, struct sim_run *run)
     else if (run->work.signal)
         reason_copy(run->ended.reason, sizeof run->ended.reason,
                     reason_make(REASON_SIGNAL, run->end_signal, "").packed);
-    mark(runner, false);
+    write_journal(runner, false);
     sim_check_ended(node->sim, node, run);
     bool output_first = sim_chance(node->sim, 500);
-    if (run->is_silent && run->said_bytes && node->core)
-        tell_of(runner, run, FRAME_STARTED);
+    if (run->is_silent && run->written_bytes && node->core)
+        report_run(runner, run, FRAME_STARTED);
     if (output_first)
         close_output(runner, run);
-    tell_ended(node->sim, run, (uint64_t)node->index << 32 | (uint32_t)runner->forks);
+    report_ended(node->sim, run, (uint64_t)node->index << 32 | (uint32_t)runner->forks);
     if (!output_first)
         close_output(runner, run);
-    run->has_no_pipe |= !run->said_bytes;
+    run->has_no_pipe |= !run->written_bytes;
 }
 
-// Its process is gone; the runner notices when it looks.
-static void is_over(struct sim *sim, void *thing, uint64_t number)
+// Simulates the exit of the job's process. The runner reaps it as soon as it is not paused.
+static void on_exited(struct sim *sim, void *context, uint64_t number)
 {
-    struct sim_run *run = thing;
+    struct sim_run *run = context;
     struct sim_runner *runner = &sim->nodes[number >> 32]->runner;
     if (run->state != SIM_RUN_LIVE || (uint32_t)run->end_number != (uint32_t)number)
         return;
-    if (run->work.is_deadly) {
+    if (run->work.crashes_machine) {
         sim_node_power_cut(runner->node);
         return;
     }
     run->state = SIM_RUN_OVER;
-    sim_runner_look(runner);
+    sim_runner_reap(runner);
 }
 
-void sim_runner_look(struct sim_runner *runner)
+void sim_runner_reap(struct sim_runner *runner)
 {
     if (!runner->is_running || runner->node->is_stopped || runner->node->is_asleep)
         return;
@@ -281,7 +281,7 @@ static void end_after(struct sim_runner *runner, struct sim_run *run, uint64_t d
 {
     run->end_number++;
     run->end_ms = runner->node->sim->now_ms + delay_ms;
-    sim_after(runner->node->sim, delay_ms, is_over, run,
+    sim_after(runner->node->sim, delay_ms, on_exited, run,
               (uint64_t)runner->node->index << 32 | (uint32_t)run->end_number);
 }
 
@@ -295,10 +295,10 @@ static void plan_end(struct sim_runner *runner, struct sim_run *run, uint64_t fo
     }
     run->end_status = run->end_exit ? LEDGER_FAILED : LEDGER_OK;
     if (for_ms > run->time_limit_ms) {
-        for_ms = run->time_limit_ms + (work->is_deaf ? run->grace_ms : TERM_MS);
+        for_ms = run->time_limit_ms + (work->ignores_term ? run->grace_ms : TERM_MS);
         run->end_status = LEDGER_TIMEOUT;
         run->end_exit = -1;
-        run->end_signal = work->is_deaf ? SIGNAL_KILL : SIGNAL_TERM;
+        run->end_signal = work->ignores_term ? SIGNAL_KILL : SIGNAL_TERM;
     }
     end_after(runner, run, for_ms);
 }
@@ -308,7 +308,7 @@ static void freeze(struct sim_runner *runner, struct sim_run *run)
     struct sim *sim = runner->node->sim;
     if (run->frozen_since_ms || run->is_stopping)
         return;
-    sim_say(sim, "%s: freezes %02x%02x", runner->node->identity->name, run->occurrence.b[0],
+    sim_log(sim, "%s: freezes %02x%02x", runner->node->identity->name, run->occurrence.b[0],
             run->occurrence.b[1]);
     run->frozen_since_ms = sim->now_ms;
     run->end_number++;
@@ -319,7 +319,7 @@ static void unfreeze(struct sim_runner *runner, struct sim_run *run)
     struct sim *sim = runner->node->sim;
     if (!run->frozen_since_ms || run->state != SIM_RUN_LIVE)
         return;
-    sim_say(sim, "%s: thaws %02x%02x", runner->node->identity->name, run->occurrence.b[0],
+    sim_log(sim, "%s: thaws %02x%02x", runner->node->identity->name, run->occurrence.b[0],
             run->occurrence.b[1]);
     run->frozen_ms += sim->now_ms - run->frozen_since_ms;
     end_after(runner, run, run->end_ms - MIN_OF(run->end_ms, run->frozen_since_ms));
@@ -346,14 +346,14 @@ void sim_runner_signal(struct sim_runner *runner, const struct run_id *id, enum 
     if (action == FRAME_CONTINUE)
         return;
     run->is_stopping = true;
-    bool waits = run->work.is_deaf && action == FRAME_TERM;
+    bool waits = run->work.ignores_term && action == FRAME_TERM;
     run->end_status = LEDGER_FAILED;
     run->end_exit = -1;
-    run->end_signal = run->work.is_deaf || action == FRAME_KILL ? SIGNAL_KILL : SIGNAL_TERM;
+    run->end_signal = run->work.ignores_term || action == FRAME_KILL ? SIGNAL_KILL : SIGNAL_TERM;
     end_after(runner, run, waits ? run->grace_ms : TERM_MS);
 }
 
-// --- beginnings ---
+// --- starting runs ---
 
 static struct sim_run *add(struct sim_runner *runner)
 {
@@ -361,7 +361,7 @@ static struct sim_run *add(struct sim_runner *runner)
     return runner->runs[runner->run_count++] = base_alloc(1, sizeof(struct sim_run));
 }
 
-void sim_runner_begin(struct sim_runner *runner, const struct frame *frame,
+void sim_runner_spawn(struct sim_runner *runner, const struct frame *frame,
                       const struct definition *definition, const struct ledger_occurrence *occurrence)
 {
     struct sim *sim = runner->node->sim;
@@ -386,10 +386,11 @@ void sim_runner_begin(struct sim_runner *runner, const struct frame *frame,
         .is_silent = true};
     sim_queue_started(runner->node, run, definition);
     sim_group_started(runner->node, run, definition);
-    mark(runner, frame->start.trigger == FRAME_TRIGGER_ORDER);
+    write_journal(runner, frame->start.trigger == FRAME_TRIGGER_MANUAL);
     runner->node->started_count++;
     sim_check_started(sim, runner->node, run, occurrence);
-    sim_after(sim, TELL_MS, tell_young, run, (uint64_t)runner->node->index << 32 | (uint32_t)runner->forks);
+    sim_after(sim, REPORT_MS, report_started, run,
+              (uint64_t)runner->node->index << 32 | (uint32_t)runner->forks);
     uint64_t for_ms = run->work.for_ms + sim_random(sim, run->work.spread_ms + 1);
     plan_end(runner, run, for_ms);
     plan_output(runner, run, for_ms);
@@ -402,7 +403,7 @@ void sim_runner_acknowledged(struct sim_runner *runner, const struct run_id *id)
         return;
     run->state = SIM_RUN_ACKNOWLEDGED;
     run->acknowledged_ms = runner->node->sim->now_ms;
-    mark(runner, false);
+    write_journal(runner, false);
     sim_check_acknowledged(runner->node->sim, runner->node, run);
     while (runner->open < runner->run_count && runner->runs[runner->open]->state == SIM_RUN_ACKNOWLEDGED)
         runner->open++;
@@ -412,27 +413,27 @@ void sim_runner_kept(struct sim_runner *runner, const struct run_id *id, uint64_
 {
     struct sim_run *run = find(runner, id);
     if (run)
-        run->kept_bytes = MAX_OF(run->kept_bytes, MIN_OF(bytes, run->said_bytes));
+        run->kept_bytes = MAX_OF(run->kept_bytes, MIN_OF(bytes, run->written_bytes));
 }
 
-void sim_runner_tell_runs(struct sim_runner *runner)
+void sim_runner_report_runs(struct sim_runner *runner)
 {
     struct sim_node *node = runner->node;
     for (size_t i = runner->open; i < runner->run_count; i++) {
         struct sim_run *run = runner->runs[i];
         if (run->state == SIM_RUN_LIVE || (run->state == SIM_RUN_ENDED && !run->has_no_pipe))
-            tell_of(runner, run, FRAME_RUNNING);
+            report_run(runner, run, FRAME_RUNNING);
         if (run->state == SIM_RUN_ENDED)
-            tell_ended(node->sim, run, (uint64_t)node->index << 32 | (uint32_t)runner->forks);
+            report_ended(node->sim, run, (uint64_t)node->index << 32 | (uint32_t)runner->forks);
     }
 }
 
-// Jobs die with their runner; the next one finds them in its journal without an end.
+// Marks unfinished runs as lost. Jobs die with their runner, and the next runner finds them in the journal.
 void sim_runner_lose_runs(struct sim_runner *runner)
 {
-    if (runner->is_dirty) { // who should have synced it was killed
+    if (runner->is_dirty) { // the previous runner was killed before it could sync
         runner->is_dirty = false;
-        mark(runner, false);
+        write_journal(runner, false);
     }
     for (size_t i = runner->open; i < runner->run_count; i++) {
         struct sim_run *run = runner->runs[i];
@@ -460,7 +461,7 @@ void sim_runner_copy(struct sim_runner *runner, const struct sim_runner *from)
     runner->synced_ms = runner->node->sim->now_ms;
 }
 
-// They stay in memory, for what is still to happen points to them.
+// Erases the journal. The runs stay allocated because scheduled events still point to them.
 void sim_runner_erase(struct sim_runner *runner)
 {
     for (size_t i = 0; i < runner->run_count; i++) {
@@ -469,11 +470,11 @@ void sim_runner_erase(struct sim_runner *runner)
     }
     runner->open = runner->run_count;
     runner->is_dirty = false;
-    table_deinit(&runner->floors);
-    table_init(&runner->floors);
+    table_deinit(&runner->table);
+    table_init(&runner->table);
 }
 
-// A power cut: marks after some moment since the last sync are gone.
+// Simulates a power cut: drops the journal entries after a random time since the last sync.
 void sim_runner_forget_unsynced(struct sim_runner *runner)
 {
     struct sim *sim = runner->node->sim;
@@ -494,7 +495,7 @@ void sim_runner_forget_unsynced(struct sim_runner *runner)
             run->state = SIM_RUN_LIVE;
             sim_check_end_forgotten(sim, runner->node, run);
         }
-        if (run->started_ms > kept_ms) { // never heard of
+        if (run->started_ms > kept_ms) { // even the start is lost
             sim_check_forgotten(sim, runner->node, run);
             run->state = SIM_RUN_ACKNOWLEDGED;
             run->occurrence = (struct hash){{0}};

@@ -30,7 +30,7 @@ static void show_members(const struct sim *sim, const struct sim_node *node)
 
 static void show_job(const struct sim *sim, struct sim_node *node, const struct job *job)
 {
-    static const char *const roles[] = {"not mine", "taking", "owner"};
+    static const char *const roles[] = {"not owner", "taking", "owner"};
     struct owner_rank rank = {0};
     if (job->row)
         owner_rank(&node->core->jobs, job, NULL, 0, &rank);
@@ -60,7 +60,7 @@ void sim_show_item(const struct sim_node *node, const struct event_row *row)
     sim_time_text(of ? of->due_ms : row_last_due_ms(row), first);
     sim_time_text(row_last_due_ms(row), last);
     sim_time_text(row_written_ms(row), written);
-    sim_say(node->sim, "%s: stores %s %s .. %s, by %s at %s: %s", node->identity->name, row_job(row), first,
+    sim_log(node->sim, "%s: stores %s %s .. %s, by %s at %s: %s", node->identity->name, row_job(row), first,
             last, name_of(node->sim, &row->signer), written, what);
 }
 

@@ -1,4 +1,4 @@
-// sim_show.h - what every node believes, on stderr: for people who look for the reason of a failure.
+// sim_show.h - dumps the state of every node to stderr, for debugging a failure.
 #ifndef TESTS_SIM_SIM_SHOW_H
 #define TESTS_SIM_SIM_SHOW_H
 
@@ -8,6 +8,6 @@ struct sim_node;
 
 void sim_show(struct sim *sim);
 void sim_show_item(const struct sim_node *node,
-                   const struct event_row *row); // of the ledger, as it is stored
+                   const struct event_row *row); // logs a ledger item as it is stored
 
 #endif

@@ -1,7 +1,7 @@
-// sim_twin.h - a disk that was copied: two machines with one key, until one of them becomes another node.
+// sim_twin.h - cloned nodes: two machines share one key until one of them rejoins as a new node.
 //
-// Who of them is the node is for the product to settle: it is the one that does not stand aside. Until one
-// does, both speak and start jobs as the node; what comes of that is no mistake (sim_check.c).
+// The product decides which machine keeps the identity, and the other becomes passive. Until then both act as
+// the node and start jobs, and the checker tolerates the resulting duplicates (sim_check.c).
 #ifndef TESTS_SIM_SIM_TWIN_H
 #define TESTS_SIM_SIM_TWIN_H
 
@@ -10,16 +10,16 @@
 struct sim;
 struct sim_node;
 
-// A machine that is off gets key, disk and journal of another one, and keeps its address.
+// Gives a powered-off machine the key, disk and journal of another. It keeps its own address.
 void sim_twin_make(struct sim_node *copy, struct sim_node *of);
-// `join --anew` there: whoever it was, it begins as the node with these records (sim_fleet_record_of).
-void sim_twin_part(struct sim_node *node, size_t number);
+// Simulates `join --anew`: erases the machine and restarts it as node `number` (sim_fleet_record_of).
+void sim_twin_rejoin(struct sim_node *node, size_t number);
 
-// Watched at every step: a copy that begins anew is still one.
+// Checks after every step that a passive clone stays passive across restarts.
 void sim_twin_stepped(struct sim_node *node);
-bool sim_twin_is_aside(const struct sim_node *node);     // or has left to become another node
-bool sim_twin_is_unsettled(const struct sim_node *node); // it has a twin, and neither stands aside
-// The machine that is this node; of two that are not settled the first. NULL: nobody knows the id.
+bool sim_twin_is_passive(const struct sim_node *node);   // passive, or has left in order to rejoin
+bool sim_twin_is_unsettled(const struct sim_node *node); // has a clone, and neither machine is passive
+// Returns the active machine with this node id (the first, if two are active), or NULL if the id is unknown.
 struct sim_node *sim_twin_find(const struct sim *sim, const struct node_id *id);
 
 #endif

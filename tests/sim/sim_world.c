@@ -8,45 +8,45 @@
 #include <stdlib.h>
 #include <string.h>
 
-const char *sim_trouble_text(size_t bit)
+const char *sim_fault_text(size_t bit)
 {
-    static const char *const texts[SIM_TROUBLE_COUNT] = {
-        "power cuts",  "kills",      "network kills", "stops",  "sleeps",  "cuts",           "loss",
-        "clock steps", "full disks", "broken disks",  "drains", "changes", "skew",           "joins",
-        "leaves",      "forgeries",  "lost zones",    "lies",   "moves",   "restored disks", "false clocks",
-        "clones",      "queues",     "groups",        "parts"};
+    static const char *const texts[SIM_FAULT_COUNT] = {
+        "power cuts",  "kills",      "network kills", "stops",   "sleeps",  "partitions",     "loss",
+        "clock steps", "full disks", "broken disks",  "drains",  "changes", "skew",           "joins",
+        "leaves",      "forgeries",  "lost zones",    "attacks", "moves",   "restored disks", "clock jumps",
+        "clones",      "queues",     "groups",        "fan-out"};
     return texts[bit];
 }
 
-static void go_through_life(struct life *life)
+static void run_fault_phase(struct random_run *world)
 {
-    struct sim *sim = life->sim;
-    life_begin_troubles(life);
-    while (sim->now_ms < life->end_ms && !sim->failure[0]) {
+    struct sim *sim = world->sim;
+    random_start_faults(world);
+    while (sim->now_ms < world->end_ms && !sim->failure[0]) {
         sim_run(sim, sim_between(sim, 200, 20000));
-        if (life->troubles & SIM_CHANGES && sim_chance(sim, 600))
-            life_change_something(life);
-        if (life->troubles & SIM_DRAINS && sim_chance(sim, 300))
-            life_drain_somebody(life);
-        if (life->troubles & SIM_JOINS && sim_chance(sim, 150))
-            life_join_somebody(life);
-        if (life->troubles & SIM_LEAVES && sim_chance(sim, 80))
-            life_leave_somebody(life);
-        if (life->troubles & SIM_FORGERIES && sim_chance(sim, 200))
-            life_sign_something(life);
-        if (life->troubles & SIM_MOVES && sim_chance(sim, 300))
-            life_move_somebody(life);
-        if (life->troubles & SIM_LOST_ZONES && sim_chance(sim, 300))
-            life_change_zones(life);
-        if (life->troubles & SIM_LIES && sim_chance(sim, 500))
-            life_tell_a_lie(life);
-        if (life->troubles & SIM_CLONES && sim_chance(sim, 300))
-            life_look_after_copies(life);
-        life_look(life);
+        if (world->faults & SIM_CHANGES && sim_chance(sim, 600))
+            random_change_job(world);
+        if (world->faults & SIM_DRAINS && sim_chance(sim, 300))
+            random_drain(world);
+        if (world->faults & SIM_JOINS && sim_chance(sim, 150))
+            random_join(world);
+        if (world->faults & SIM_LEAVES && sim_chance(sim, 80))
+            random_leave(world);
+        if (world->faults & SIM_FORGERIES && sim_chance(sim, 200))
+            random_forge_job(world);
+        if (world->faults & SIM_MOVES && sim_chance(sim, 300))
+            random_move(world);
+        if (world->faults & SIM_LOST_ZONES && sim_chance(sim, 300))
+            random_toggle_zones(world);
+        if (world->faults & SIM_ATTACKS && sim_chance(sim, 500))
+            random_attack(world);
+        if (world->faults & SIM_CLONES && sim_chance(sim, 300))
+            random_fix_clone(world);
+        random_check(world);
     }
 }
 
-// Sometimes just before a clock change somewhere.
+// Returns the start time of the simulation. One run in five starts just before a DST change.
 static int64_t choose_start_ms(uint64_t random)
 {
     static const int64_t changes_s[] = {1790955000,  // Lord Howe forward, 2026-10-03 15:30
@@ -59,35 +59,35 @@ static int64_t choose_start_ms(uint64_t random)
     return 1790000000000 + (int64_t)(random >> 20 & 0xffffff) * 1000 + (int64_t)(random >> 8 & 511);
 }
 
-static void choose_troubles(struct life *life)
+static void choose_faults(struct random_run *world)
 {
-    struct sim *sim = life->sim;
-    life->troubles = (unsigned)sim_random(sim, SIM_RESTORES) & (unsigned)sim_random(sim, SIM_RESTORES);
-    // By the number of the seed, so that older lives stay as they were.
+    struct sim *sim = world->sim;
+    world->faults = (unsigned)sim_random(sim, SIM_RESTORES) & (unsigned)sim_random(sim, SIM_RESTORES);
+    // These depend on the seed's value and draw no random numbers, so that older seeds still replay the same.
     if (sim->seed % 8 == 5 && sim->node_count > 2)
-        life->troubles |= SIM_RESTORES;
+        world->faults |= SIM_RESTORES;
     if (sim->seed % 8 == 3 && sim->node_count > 1)
-        life->troubles |= SIM_CLONES;
+        world->faults |= SIM_CLONES;
     if (sim->seed % 3 == 1)
-        life->troubles |= SIM_FALSE_CLOCKS;
+        world->faults |= SIM_CLOCK_JUMPS;
     if (sim->seed % 5 >= 3)
-        life->troubles |= SIM_QUEUES;
+        world->faults |= SIM_QUEUES;
     if (sim->seed % 7 >= 4)
-        life->troubles |= SIM_SPREAD;
+        world->faults |= SIM_SPREAD;
     if (sim->seed % 10 == 4 || sim->seed % 10 == 7)
-        life->troubles |= SIM_GROUPS | SIM_NETWORK_KILLS; // books and permits are in memory only
-    life->end_ms = sim_between(sim, LIFE_MIN_MS, LIFE_MAX_MS);
-    life->joined_count = sim->node_count;
-    if (life->troubles & SIM_JOINS && sim->node_count > 1)
-        life->joined_count -= (size_t)sim_between(sim, 1, sim->node_count - 1);
-    else if (life->troubles & SIM_CLONES)
-        life->joined_count--; // a machine for the copy
-    sim_fleet_make_late(sim->fleet, life->joined_count);
-    sim->check->hearing_ms = LIFE_MAX_MS;
+        world->faults |= SIM_GROUPS | SIM_NETWORK_KILLS; // permits are held only in memory
+    world->end_ms = sim_between(sim, RANDOM_MIN_MS, RANDOM_MAX_MS);
+    world->joined_count = sim->node_count;
+    if (world->faults & SIM_JOINS && sim->node_count > 1)
+        world->joined_count -= (size_t)sim_between(sim, 1, sim->node_count - 1);
+    else if (world->faults & SIM_CLONES)
+        world->joined_count--; // reserve a machine for the clone
+    sim_fleet_make_late(sim->fleet, world->joined_count);
+    sim->check->propagation_ms = RANDOM_MAX_MS;
     sim->check->is_strict = true;
-    if (life->troubles & SIM_LOSS) {
+    if (world->faults & SIM_LOSS) {
         sim->net->loss = (unsigned)sim_random(sim, 150);
-        sim->net->twice = (unsigned)sim_random(sim, 50);
+        sim->net->duplication = (unsigned)sim_random(sim, 50);
         sim->net->max_ms = sim_between(sim, 3, 150);
     }
 }
@@ -103,65 +103,65 @@ static void choose_queue(struct sim *sim, struct sim_node *node)
     node->capacity = (struct resources){capacities[sim_random(sim, COUNT_OF(capacities))], 2};
 }
 
-static void begin(struct life *life, uint64_t seed)
+static void set_up(struct random_run *world, uint64_t seed)
 {
     uint64_t random = seed * 0x9e3779b97f4a7c15 + 1;
-    size_t nodes = 1 + (size_t)(random >> 33) % LIFE_NODES_MAX;
-    struct sim *sim = life->sim = sim_new(seed, nodes, choose_start_ms(random >> 7));
-    choose_troubles(life);
-    if (life->troubles & SIM_FALSE_CLOCKS) {
+    size_t nodes = 1 + (size_t)(random >> 33) % RANDOM_NODES_MAX;
+    struct sim *sim = world->sim = sim_new(seed, nodes, choose_start_ms(random >> 7));
+    choose_faults(world);
+    if (world->faults & SIM_CLOCK_JUMPS) {
         sim->check->lag_ms = INT64_MAX / 4;
         sim->check->is_time_unknown = true;
     }
-    for (size_t i = 0; life->troubles & SIM_QUEUES && i < sim->node_count; i++)
+    for (size_t i = 0; world->faults & SIM_QUEUES && i < sim->node_count; i++)
         choose_queue(sim, sim->nodes[i]);
-    for (size_t i = 0; i < life->joined_count; i++) {
-        if (life->troubles & SIM_SKEW)
+    for (size_t i = 0; i < world->joined_count; i++) {
+        if (world->faults & SIM_SKEW)
             sim->nodes[i]->wall_offset_ms = (int64_t)sim_random(sim, 1600) - 800;
         sim_node_switch_on(sim->nodes[i]);
     }
     sim_run(sim, sim_between(sim, 2000, 10000));
-    life->job_count = (size_t)sim_between(sim, life->troubles & SIM_GROUPS ? 3 : 1, LIFE_JOBS_MAX);
-    for (size_t i = 0; i < life->job_count; i++) {
-        life_make_job(life, i);
-        life_put(life, sim_job_define(sim, &life->jobs[i].job));
+    world->job_count = (size_t)sim_between(sim, world->faults & SIM_GROUPS ? 3 : 1, RANDOM_JOBS_MAX);
+    for (size_t i = 0; i < world->job_count; i++) {
+        random_make_job(world, i);
+        random_submit(world, sim_job_define(sim, &world->jobs[i].job));
     }
 }
 
-static void life_free(struct life *life)
+static void tear_down(struct random_run *world)
 {
-    for (size_t i = 0; i < life->job_count; i++)
-        sim_outcomes_deinit(&life->jobs[i].told);
-    sim_free(life->sim);
-    for (size_t i = 0; i < life->due_times_count; i++)
-        free(life->due_times[i]);
-    free(life->due_times);
-    free(life);
+    for (size_t i = 0; i < world->job_count; i++)
+        sim_outcomes_deinit(&world->jobs[i].reported);
+    sim_free(world->sim);
+    for (size_t i = 0; i < world->due_times_count; i++)
+        free(world->due_times[i]);
+    free(world->due_times);
+    free(world);
 }
 
 struct sim_world_result sim_world_run(uint64_t seed)
 {
-    struct life *life = base_alloc(1, sizeof *life);
-    begin(life, seed);
-    go_through_life(life);
-    life->end_ms = life->sim->now_ms;
-    if (!life->sim->failure[0])
-        life_make_peace(life);
-    life_judge(life);
-    struct sim *sim = life->sim;
+    struct random_run *world = base_alloc(1, sizeof *world);
+    set_up(world, seed);
+    run_fault_phase(world);
+    world->end_ms = world->sim->now_ms;
+    if (!world->sim->failure[0])
+        random_recover(world);
+    random_final_check(world);
+    struct sim *sim = world->sim;
     if (sim->failure[0] && sim->is_loud)
         sim_show(sim);
     struct sim_world_result result = {.trace = sim->trace,
                                       .step_count = sim->step_count,
-                                      .lived_ms = sim->now_ms,
+                                      .elapsed_ms = sim->now_ms,
                                       .node_count = sim->node_count,
-                                      .job_count = life->job_count,
+                                      .job_count = world->job_count,
                                       .start_count = sim->check->start_count,
-                                      .double_count = sim->check->double_count,
-                                      .trouble_count = life->trouble_count,
-                                      .troubles = life->troubles};
+                                      .duplicate_count = sim->check->duplicate_count,
+                                      .fault_count = world->fault_count,
+                                      .faults = world->faults};
     memcpy(result.rules, sim->rules, sizeof result.rules);
     memcpy(result.failure, sim->failure, sizeof result.failure);
-    life_free(life);
+    tear_down(world);
     return result;
 }

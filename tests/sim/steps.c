@@ -1,9 +1,9 @@
-// steps.c - tools/sim --steps: how long the steps of the core take after a death in a large fleet.
+// steps.c - benchmark for tools/sim --steps: the duration of core steps after a node dies in a large fleet.
 //
-//   sim_steps [NODES [JOBS]]      200 and 10,000, which take long; 20 and 2,000 take seconds
+//   sim_steps [NODES [JOBS]]      default 200 and 10,000 (slow); 20 and 2,000 take seconds
 //
-// A step is timed by the clock of the thread. Cryptography is the cheap one (cheap.c): each signature that a
-// step verifies would add 0.1 ms. The figures fail nothing.
+// Steps are timed in thread CPU time, with the fast cryptography of cheap.c. Each real signature check would
+// add 0.1 ms. The timings are only printed and never cause a failure.
 #include "tests/sim/story.h"
 
 #include "node/core/core.h"
@@ -23,9 +23,9 @@ void __wrap_core_step(struct core *core, const struct event *event);
 
 void __wrap_core_step(struct core *core, const struct event *event)
 {
-    uint64_t begun_ns = clock_computed_ns();
+    uint64_t start_ns = clock_cpu_ns();
     __real_core_step(core, event);
-    uint64_t took_ns = clock_computed_ns() - begun_ns;
+    uint64_t took_ns = clock_cpu_ns() - start_ns;
     steps.count++;
     steps.long_count += took_ns > GOAL_NS;
     steps.longest_ns = MAX_OF(steps.longest_ns, took_ns);
@@ -33,7 +33,7 @@ void __wrap_core_step(struct core *core, const struct event *event)
 
 static void wait_until_owned(struct sim *sim, size_t job_count)
 {
-    while (!sim->failure[0] && !story_all_are_owned(sim, &job_count))
+    while (!sim->failure[0] && !scenario_all_owned(sim, &job_count))
         sim_run(sim, SECONDS(1));
 }
 
@@ -41,8 +41,8 @@ int main(int argc, char **argv)
 {
     size_t node_count = argc > 1 ? strtoul(argv[1], NULL, 10) : 200;
     size_t job_count = argc > 2 ? strtoul(argv[2], NULL, 10) : 10000;
-    struct sim *sim = story_begin(1, node_count, "2026-09-22 10:00:00");
-    story_define_many(sim->nodes[0], job_count);
+    struct sim *sim = scenario_begin(1, node_count, "2026-09-22 10:00:00");
+    scenario_define_many(sim->nodes[0], job_count);
     wait_until_owned(sim, job_count);
     sim_run(sim, WATCHED_MS);
     steps.count = steps.long_count = steps.longest_ns = 0;

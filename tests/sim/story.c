@@ -18,7 +18,7 @@
 
 enum { SETTLE_MS = 8000, SETTLED_BEFORE_MS = 5000 };
 
-int64_t story_time(const char *text)
+int64_t scenario_time(const char *text)
 {
     struct tm parts = {0};
     const char *end = strptime(text, "%Y-%m-%d %H:%M:%S", &parts);
@@ -26,16 +26,16 @@ int64_t story_time(const char *text)
     return (int64_t)timegm(&parts) * 1000;
 }
 
-struct sim *story_begin(uint64_t seed, size_t node_count, const char *text)
+struct sim *scenario_begin(uint64_t seed, size_t node_count, const char *text)
 {
-    struct sim *sim = sim_new(seed, node_count, story_time(text));
+    struct sim *sim = sim_new(seed, node_count, scenario_time(text));
     for (size_t i = 0; i < node_count; i++)
         sim_node_switch_on(sim->nodes[i]);
     sim_run(sim, node_count == 1 ? 2000 : SETTLE_MS);
     return sim;
 }
 
-void story_end(struct sim *sim)
+void scenario_end(struct sim *sim)
 {
     char failure[sizeof sim->failure];
     memcpy(failure, sim->failure, sizeof failure);
@@ -50,12 +50,12 @@ static void put(struct sim_node *node, struct sim_record record)
     assert_int_equal(outcome, SIM_PUT_ADDED);
 }
 
-void story_define(struct sim_node *node, const struct sim_job *job)
+void scenario_define(struct sim_node *node, const struct sim_job *job)
 {
     put(node, sim_job_define(node->sim, job));
 }
 
-void story_admit(struct sim_node *node, size_t number)
+void scenario_admit(struct sim_node *node, size_t number)
 {
     for (size_t i = 0; i < SIM_FLEET_NODE_RECORDS; i++) {
         const struct sim_record *record = sim_fleet_record_of(node->sim->fleet, number, i);
@@ -65,7 +65,7 @@ void story_admit(struct sim_node *node, size_t number)
     }
 }
 
-struct hash story_pause(struct sim_node *node, const char *name)
+struct hash scenario_pause(struct sim_node *node, const char *name)
 {
     struct sim_record record = sim_job_pause(node->sim, name);
     struct hash id = record.id.hash;
@@ -73,34 +73,34 @@ struct hash story_pause(struct sim_node *node, const char *name)
     return id;
 }
 
-void story_resume(struct sim_node *node, const char *name)
+void scenario_resume(struct sim_node *node, const char *name)
 {
     put(node, sim_job_resume(node->sim, name, NULL));
 }
 
-void story_delete(struct sim_node *node, const char *name)
+void scenario_delete(struct sim_node *node, const char *name)
 {
     put(node, sim_job_delete(node->sim, name));
 }
 
-void story_run_now(struct sim_node *node, const char *name)
+void scenario_run_now(struct sim_node *node, const char *name)
 {
     put(node, sim_job_run(node->sim, name));
 }
 
-void story_cancel(struct sim_node *node, const char *name)
+void scenario_cancel(struct sim_node *node, const char *name)
 {
     put(node, sim_job_cancel(node->sim, name));
 }
 
-void story_until(struct sim *sim, const char *text)
+void scenario_until(struct sim *sim, const char *text)
 {
-    int64_t for_ms = story_time(text) - sim_wall_ms(sim);
+    int64_t for_ms = scenario_time(text) - sim_wall_ms(sim);
     assert_true(for_ms >= 0);
     sim_run(sim, (uint64_t)for_ms);
 }
 
-size_t story_starts(const struct sim *sim, const char *name)
+size_t scenario_starts(const struct sim *sim, const char *name)
 {
     const char *job = sim_jobs_find(sim, name)->full;
     size_t count = 0;
@@ -109,30 +109,30 @@ size_t story_starts(const struct sim *sim, const char *name)
     return count;
 }
 
-static struct sim_outcomes ask(struct sim_node *node, const char *name)
+static struct sim_outcomes get_outcomes(struct sim_node *node, const char *name)
 {
-    return sim_outcomes_ask(node->sim, node, name, sim_node_wall_ms(node) - SETTLED_BEFORE_MS);
+    return sim_outcomes_check(node->sim, node, name, sim_node_wall_ms(node) - SETTLED_BEFORE_MS);
 }
 
-size_t story_count(struct sim_node *node, const char *name, enum ledger_status status)
+size_t scenario_count(struct sim_node *node, const char *name, enum ledger_status status)
 {
-    struct sim_outcomes outcomes = ask(node, name);
+    struct sim_outcomes outcomes = get_outcomes(node, name);
     size_t count = outcomes.by_status[status];
     sim_outcomes_deinit(&outcomes);
     return count;
 }
 
-size_t story_due_count(struct sim_node *node, const char *name)
+size_t scenario_due_count(struct sim_node *node, const char *name)
 {
-    struct sim_outcomes outcomes = ask(node, name);
+    struct sim_outcomes outcomes = get_outcomes(node, name);
     size_t count = outcomes.count;
     sim_outcomes_deinit(&outcomes);
     return count;
 }
 
-void story_all(struct sim_node *node, const char *name, enum ledger_status status)
+void scenario_all(struct sim_node *node, const char *name, enum ledger_status status)
 {
-    struct sim_outcomes outcomes = ask(node, name);
+    struct sim_outcomes outcomes = get_outcomes(node, name);
     size_t count = outcomes.count, fitting = outcomes.by_status[status];
     sim_outcomes_deinit(&outcomes);
     assert_true(count > 0);
@@ -145,17 +145,17 @@ static bool owns(const struct sim_node *node, const char *job)
     return found && found->tenure.role == TENURE_OWNER;
 }
 
-struct sim_node *story_owner(struct sim *sim, const char *name)
+struct sim_node *scenario_owner(struct sim *sim, const char *name)
 {
     const char *job = sim_jobs_find(sim, name)->full;
     struct sim_node *owner = NULL;
     for (size_t i = 0; i < sim->node_count; i++)
         if (owns(sim->nodes[i], job))
             owner = sim->nodes[i];
-    return story_owner_count(sim, name) == 1 ? owner : NULL;
+    return scenario_owner_count(sim, name) == 1 ? owner : NULL;
 }
 
-size_t story_owner_count(struct sim *sim, const char *name)
+size_t scenario_owner_count(struct sim *sim, const char *name)
 {
     size_t count = 0;
     for (size_t i = 0; i < sim->node_count; i++)
@@ -163,7 +163,7 @@ size_t story_owner_count(struct sim *sim, const char *name)
     return count;
 }
 
-struct sim_node *story_other(struct sim *sim, const struct sim_node *node)
+struct sim_node *scenario_other(struct sim *sim, const struct sim_node *node)
 {
     for (size_t i = 0; i < sim->node_count; i++)
         if (sim->nodes[i] != node && sim_node_is_up(sim->nodes[i]))
@@ -171,7 +171,7 @@ struct sim_node *story_other(struct sim *sim, const struct sim_node *node)
     return NULL;
 }
 
-void story_cut(struct sim *sim, unsigned one, unsigned other)
+void scenario_partition(struct sim *sim, unsigned one, unsigned other)
 {
     for (size_t i = 0; i < sim->node_count; i++)
         for (size_t k = 0; k < sim->node_count; k++)
@@ -179,20 +179,20 @@ void story_cut(struct sim *sim, unsigned one, unsigned other)
                 sim_net_cut(sim, i, k);
 }
 
-void story_bring_back(struct sim_node *node, enum envelope_kind kind, struct buffer *body)
+void scenario_echo_record(struct sim_node *node, enum envelope_kind kind, struct buffer *body)
 {
     struct buffer envelope = {0}, message = {0};
     envelope_sign(&node->identity->signer, kind, buffer_view(body), &envelope);
     struct bytes item = buffer_view(&envelope);
     message_list_encode(&item, 1, &message);
-    assert_true(ledger_receive(&node->core->intake, &story_other(node->sim, node)->identity->id,
+    assert_true(ledger_receive(&node->core->intake, &scenario_other(node->sim, node)->identity->id,
                                buffer_view(&message)));
     buffer_deinit(&message);
     buffer_deinit(&envelope);
     buffer_deinit(body);
 }
 
-bool story_tables_equal(struct sim *sim)
+bool scenario_tables_equal(struct sim *sim)
 {
     struct hash first = {{0}};
     for (size_t i = 0; i < sim->node_count; i++) {
@@ -207,17 +207,17 @@ bool story_tables_equal(struct sim *sim)
     return true;
 }
 
-bool story_outcomes_equal(struct sim *sim, const char *name)
+bool scenario_outcomes_equal(struct sim *sim, const char *name)
 {
     struct sim_outcomes first = {0};
     bool is_first = true, equal = true;
-    int64_t until_ms = 0; // the same for all: time passes while they answer
+    int64_t until_ms = 0; // one cutoff for all nodes, since time passes during the queries
     for (size_t i = 0; i < sim->node_count; i++) {
         if (!sim_node_is_up(sim->nodes[i]))
             continue;
         if (is_first)
             until_ms = sim_node_wall_ms(sim->nodes[i]) - SETTLED_BEFORE_MS;
-        struct sim_outcomes outcomes = sim_outcomes_ask(sim, sim->nodes[i], name, until_ms);
+        struct sim_outcomes outcomes = sim_outcomes_check(sim, sim->nodes[i], name, until_ms);
         if (is_first) {
             first = outcomes;
             is_first = false;
@@ -230,10 +230,10 @@ bool story_outcomes_equal(struct sim *sim, const char *name)
     return equal;
 }
 
-void story_ask(struct sim_node *node, const struct control_request *request, story_visit *visit,
-               void *context)
+void scenario_request(struct sim_node *node, const struct control_request *request, scenario_visit *visit,
+                      void *context)
 {
-    struct sim_answer *answer = sim_person_ask(node->sim, node, request);
+    struct sim_answer *answer = sim_person_request(node->sim, node, request);
     assert_true(answer->is_done);
     for (size_t i = 0; i < answer->count; i++) {
         struct arena arena = {0};
@@ -245,15 +245,15 @@ void story_ask(struct sim_node *node, const struct control_request *request, sto
     sim_answer_free(answer);
 }
 
-uint64_t story_wait(struct sim *sim, bool (*is_so)(struct sim *sim, void *context), void *context,
-                    uint64_t within_ms)
+uint64_t scenario_wait(struct sim *sim, bool (*predicate)(struct sim *sim, void *context), void *context,
+                       uint64_t within_ms)
 {
     uint64_t from_ms = sim->now_ms;
-    assert_true(sim_run_until(sim, is_so, context, within_ms));
+    assert_true(sim_run_until(sim, predicate, context, within_ms));
     return sim->now_ms - from_ms;
 }
 
-bool story_all_see_all(struct sim *sim, void *context)
+bool scenario_all_connected(struct sim *sim, void *context)
 {
     size_t up = 0;
     (void)context;
@@ -272,13 +272,13 @@ bool story_all_see_all(struct sim *sim, void *context)
     return true;
 }
 
-enum { TOGETHER_COUNT = 250, MANY_MAX = 10000 };
+enum { BATCH_COUNT = 250, MANY_MAX = 10000 };
 
-static void define_together(struct sim_node *node, size_t first, size_t count)
+static void define_batch(struct sim_node *node, size_t first, size_t count)
 {
-    static char names[MANY_MAX][NAME_ROOM]; // the simulator borrows them
-    struct sim_record records[TOGETHER_COUNT];
-    struct bytes envelopes[TOGETHER_COUNT];
+    static char names[MANY_MAX][NAME_ROOM]; // static because the simulator keeps pointers to the names
+    struct sim_record records[BATCH_COUNT];
+    struct bytes envelopes[BATCH_COUNT];
     assert_true(first + count <= MANY_MAX);
     for (size_t i = 0; i < count; i++) {
         char *name = names[first + i];
@@ -288,7 +288,7 @@ static void define_together(struct sim_node *node, size_t first, size_t count)
         envelopes[i] = buffer_view(&records[i].envelope);
     }
     const struct control_request request = {.kind = CONTROL_PUT, .records = envelopes, .record_count = count};
-    struct sim_answer *answer = sim_person_ask(node->sim, node, &request);
+    struct sim_answer *answer = sim_person_request(node->sim, node, &request);
     assert_string_equal(node->sim->failure, "");
     assert_int_equal(answer->count, count);
     sim_answer_free(answer);
@@ -296,13 +296,13 @@ static void define_together(struct sim_node *node, size_t first, size_t count)
         buffer_deinit(&records[i].envelope);
 }
 
-void story_define_many(struct sim_node *node, size_t count)
+void scenario_define_many(struct sim_node *node, size_t count)
 {
-    for (size_t first = 0; first < count; first += TOGETHER_COUNT)
-        define_together(node, first, MIN_OF(count - first, (size_t)TOGETHER_COUNT));
+    for (size_t first = 0; first < count; first += BATCH_COUNT)
+        define_batch(node, first, MIN_OF(count - first, (size_t)BATCH_COUNT));
 }
 
-bool story_all_are_owned(struct sim *sim, void *count)
+bool scenario_all_owned(struct sim *sim, void *count)
 {
     size_t owned = 0, wanted = *(const size_t *)count;
     for (size_t i = 0; i < sim->node_count; i++) {

@@ -1,4 +1,4 @@
-// story_clocks.c - clocks that are wrong, that come up in the past, that are set: who is believed, what runs.
+// story_clocks.c - wrong and stepped clocks: which clocks are trusted, and which jobs run.
 #include "proto/reason.h"
 #include "tests/sim/story.h"
 
@@ -14,12 +14,12 @@
 
 static const char NOON[] = "2026-09-22 12:00:00";
 
-// Every five minutes by the calendar, within the day the stories live in.
-static struct sim_job by_the_calendar(void)
+// Returns a cron job that is due every five minutes on the day of these scenarios.
+static struct sim_job cron_job(void)
 {
     static int64_t due_ms[288];
     for (size_t i = 0; i < COUNT_OF(due_ms); i++)
-        due_ms[i] = story_time("2026-09-22 00:00:00") + (int64_t)i * 300000;
+        due_ms[i] = scenario_time("2026-09-22 00:00:00") + (int64_t)i * 300000;
     return (struct sim_job){.name = "digest",
                             .cron = "*/5 * * * *",
                             .zone = "UTC",
@@ -33,7 +33,7 @@ static struct control_status status_of(struct sim_node *node, char reason[160])
     struct arena arena = {0};
     struct control_reply reply;
     const struct control_request request = {.kind = CONTROL_STATUS, .job = "", .run = ""};
-    struct sim_answer *answer = sim_person_ask(node->sim, node, &request);
+    struct sim_answer *answer = sim_person_request(node->sim, node, &request);
     assert_true(answer->count);
     sim_answer_get(answer, 0, &arena, &reply);
     reason_copy(reason, 160, reason_text(reply.is.status.clock_reason).text);
@@ -49,59 +49,59 @@ static bool is_trusted(struct sim_node *node)
     return status_of(node, reason).clock_trusted;
 }
 
-static void vouch(struct sim_node *node)
+static void trust_clock(struct sim_node *node)
 {
     const struct control_request request = {.kind = CONTROL_CLOCK_TRUST, .job = "", .run = ""};
-    struct sim_answer *answer = sim_person_ask(node->sim, node, &request);
+    struct sim_answer *answer = sim_person_request(node->sim, node, &request);
     assert_true(answer->is_done);
     sim_answer_free(answer);
 }
 
-static void a_clock_far_from_the_others_is_not_believed(void **state)
+static void outlier_clock_is_not_trusted(void **state)
 {
     (void)state;
-    struct sim *sim = story_begin(21, 3, NOON);
+    struct sim *sim = scenario_begin(21, 3, NOON);
     char reason[160];
-    const struct sim_job job = by_the_calendar();
-    story_define(sim->nodes[0], &job);
+    const struct sim_job job = cron_job();
+    scenario_define(sim->nodes[0], &job);
     sim_run(sim, MINUTES(20));
-    struct sim_node *owner = story_owner(sim, "digest");
+    struct sim_node *owner = scenario_owner(sim, "digest");
     sim_node_step_clock(owner, (int64_t)MINUTES(30));
     sim_run(sim, SECONDS(30));
     assert_false(status_of(owner, reason).clock_trusted);
     assert_non_null(strstr(reason, "ahead of the other nodes (2 compared)"));
-    assert_true(is_trusted(story_other(sim, owner)));
-    struct sim_node *heir = story_owner(sim, "digest");
+    assert_true(is_trusted(scenario_other(sim, owner)));
+    struct sim_node *heir = scenario_owner(sim, "digest");
     assert_non_null(heir);
     assert_ptr_not_equal(heir, owner);
-    // No change is taken there.
+    // A node with an untrusted clock rejects changes.
     assert_int_equal(sim_person_put(sim, owner, sim_job_pause(sim, "digest")), SIM_PUT_REFUSED);
     sim_node_step_clock(owner, -(int64_t)MINUTES(30));
     sim_run(sim, MINUTES(10));
     assert_true(is_trusted(owner));
-    story_end(sim);
+    scenario_end(sim);
 }
 
-static void of_two_that_differ_neither_condemns_itself(void **state)
+static void two_disagreeing_clocks_both_stay_trusted(void **state)
 {
     (void)state;
-    struct sim *sim = story_begin(22, 2, NOON);
+    struct sim *sim = scenario_begin(22, 2, NOON);
     sim_node_step_clock(sim->nodes[1], (int64_t)MINUTES(5));
     sim_run(sim, MINUTES(2));
     assert_true(is_trusted(sim->nodes[0]));
     assert_true(is_trusted(sim->nodes[1]));
-    story_end(sim);
+    scenario_end(sim);
 }
 
-static void a_machine_that_comes_up_in_the_past_waits_for_its_clock(void **state)
+static void node_booted_in_past_waits_for_its_clock(void **state)
 {
     (void)state;
-    struct sim *sim = story_begin(23, 1, NOON);
+    struct sim *sim = scenario_begin(23, 1, NOON);
     struct sim_node *node = sim->nodes[0];
     char reason[160];
-    const struct sim_job job = by_the_calendar();
-    story_define(node, &job);
-    sim_run(sim, MINUTES(45)); // the time is stored meanwhile
+    const struct sim_job job = cron_job();
+    scenario_define(node, &job);
+    sim_run(sim, MINUTES(45)); // long enough for the node to store the current time
     sim_node_kill(node);
     sim_node_step_clock(node, -(int64_t)HOURS(9));
     sim_run(sim, SECONDS(5));
@@ -109,26 +109,26 @@ static void a_machine_that_comes_up_in_the_past_waits_for_its_clock(void **state
     sim_run(sim, MINUTES(10));
     assert_false(status_of(node, reason).clock_trusted);
     assert_non_null(strstr(reason, "before the last one saved"));
-    size_t starts = story_starts(sim, "digest");
+    size_t starts = scenario_starts(sim, "digest");
     sim_run(sim, MINUTES(20));
-    assert_int_equal(story_starts(sim, "digest"), starts);
-    sim_node_step_clock(node, (int64_t)HOURS(9)); // a time source was found
+    assert_int_equal(scenario_starts(sim, "digest"), starts);
+    sim_node_step_clock(node, (int64_t)HOURS(9)); // as if the node had found a time source
     sim_run(sim, MINUTES(10));
     assert_true(is_trusted(node));
-    assert_in_range(story_starts(sim, "digest"), starts + 2,
-                    starts + 3); // what was missed once, then on time
-    story_end(sim);
+    assert_in_range(scenario_starts(sim, "digest"), starts + 2,
+                    starts + 3); // one catch-up run, then runs on schedule
+    scenario_end(sim);
 }
 
-static void intervals_go_on_without_a_clock(void **state)
+static void intervals_run_without_trusted_clock(void **state)
 {
     (void)state;
-    struct sim *sim = story_begin(24, 1, NOON);
+    struct sim *sim = scenario_begin(24, 1, NOON);
     struct sim_node *node = sim->nodes[0];
     const struct sim_job job = {.name = "pulse", .every_ms = SECONDS(60), .work = {"for=1000"}};
-    story_define(node, &job);
+    scenario_define(node, &job);
     sim_run(sim, MINUTES(45));
-    sim_node_step_clock(node, (int64_t)HOURS(3)); // far ahead, so that what is stored is, too
+    sim_node_step_clock(node, (int64_t)HOURS(3)); // the stored time ends up far ahead too
     sim_run(sim, MINUTES(45));
     sim_node_kill(node);
     sim_node_start(node);
@@ -136,58 +136,58 @@ static void intervals_go_on_without_a_clock(void **state)
     sim_run(sim, SECONDS(10));
     assert_false(is_trusted(node));
     sim_run(sim, MINUTES(60));
-    size_t starts = story_starts(sim, "pulse");
+    size_t starts = scenario_starts(sim, "pulse");
     sim_run(sim, MINUTES(30));
-    assert_in_range(story_starts(sim, "pulse") - starts, 29, 31);
-    story_end(sim);
+    assert_in_range(scenario_starts(sim, "pulse") - starts, 29, 31);
+    scenario_end(sim);
 }
 
-static void a_person_vouches_where_there_is_no_time_source(void **state)
+static void operator_can_trust_clock_without_time_source(void **state)
 {
     (void)state;
-    struct sim *sim = story_begin(25, 1, NOON);
+    struct sim *sim = scenario_begin(25, 1, NOON);
     struct sim_node *node = sim->nodes[0];
-    const struct sim_job job = by_the_calendar();
+    const struct sim_job job = cron_job();
     sim_run(sim, MINUTES(45));
     sim_node_kill(node);
     sim_node_step_clock(node, -(int64_t)MINUTES(50));
     sim_node_start(node);
     sim_run(sim, SECONDS(20));
     assert_false(is_trusted(node));
-    vouch(node);
+    trust_clock(node);
     sim_run(sim, SECONDS(2));
     assert_true(is_trusted(node));
-    sim_node_kill(node); // and it is remembered
+    sim_node_kill(node); // the operator's confirmation survives a restart
     sim_node_start(node);
     sim_run(sim, SECONDS(20));
     assert_true(is_trusted(node));
     (void)job;
-    story_end(sim);
+    scenario_end(sim);
 }
 
 static void a_step_back_fires_nothing_twice(void **state)
 {
     (void)state;
-    struct sim *sim = story_begin(26, 1, NOON);
+    struct sim *sim = scenario_begin(26, 1, NOON);
     struct sim_node *node = sim->nodes[0];
-    const struct sim_job job = by_the_calendar();
-    story_define(node, &job);
+    const struct sim_job job = cron_job();
+    scenario_define(node, &job);
     sim_run(sim, MINUTES(31));
-    size_t starts = story_starts(sim, "digest");
+    size_t starts = scenario_starts(sim, "digest");
     sim_node_step_clock(node, -(int64_t)MINUTES(12));
     sim_run(sim, MINUTES(11));
-    assert_int_equal(story_starts(sim, "digest"), starts);
+    assert_int_equal(scenario_starts(sim, "digest"), starts);
     sim_node_step_clock(node, (int64_t)MINUTES(12));
     sim_run(sim, MINUTES(10));
-    assert_in_range(story_starts(sim, "digest") - starts, 3, 4); // one caught up, then on time
-    story_end(sim);
+    assert_in_range(scenario_starts(sim, "digest") - starts, 3, 4); // one catch-up run, then runs on schedule
+    scenario_end(sim);
 }
 
-// What `jobs` says is amiss with the one job there is.
+// Gets the problem that `jobs` reports for the only job.
 static void problem_of(struct sim_node *node, char out[256])
 {
     const struct control_request request = {.kind = CONTROL_JOBS, .job = "", .run = ""};
-    struct sim_answer *answer = sim_person_ask(node->sim, node, &request);
+    struct sim_answer *answer = sim_person_request(node->sim, node, &request);
     struct arena arena = {0};
     struct control_reply reply;
     assert_true(answer->count);
@@ -206,65 +206,68 @@ static void count_blocked(const struct control_reply *reply, void *context)
 static uint64_t blocked_count(struct sim_node *node)
 {
     uint64_t count = 0;
-    story_ask(node, &(struct control_request){.kind = CONTROL_RUNS, .job = "main/digest", .limit = 100},
-              count_blocked, &count);
+    scenario_request(node,
+                     &(struct control_request){.kind = CONTROL_RUNS, .job = "main/digest", .limit = 100},
+                     count_blocked, &count);
     return count;
 }
 
-static void too_strict_a_job_says_how_wrong_the_clocks_may_be(void **state)
+static void job_with_tight_clock_limit_reports_clock_error(void **state)
 {
     (void)state;
     char problem[256];
-    struct sim *sim = story_begin(38, 3, NOON);
-    struct sim_job job = by_the_calendar();
+    struct sim *sim = scenario_begin(38, 3, NOON);
+    struct sim_job job = cron_job();
     job.max_clock_error_ms = 1;
-    story_define(sim->nodes[0], &job);
+    scenario_define(sim->nodes[0], &job);
     sim_run(sim, MINUTES(1));
     problem_of(sim->nodes[1], problem);
     assert_non_null(strstr(problem, "no eligible node: "));
     assert_non_null(strstr(problem, "n2 has a clock that may be wrong by 100ms; the job allows 1ms"));
     assert_null(strstr(problem, "not trusted"));
-    story_end(sim);
-    sim = story_begin(39, 3, NOON);
+    scenario_end(sim);
+    sim = scenario_begin(39, 3, NOON);
     job.spread = DEFINITION_SPREAD_ALL;
-    story_define(sim->nodes[0], &job);
+    scenario_define(sim->nodes[0], &job);
     sim_run(sim, HOURS(2));
     problem_of(sim->nodes[1], problem);
     assert_string_equal(problem, "this node has a clock that may be wrong by 100ms; the job allows 1ms");
-    assert_true(blocked_count(sim->nodes[1]) > 5); // and not only open
-    assert_int_equal(story_starts(sim, "digest"), 0);
-    story_end(sim);
+    assert_true(blocked_count(sim->nodes[1]) > 5); // the due times are recorded as blocked, not left open
+    assert_int_equal(scenario_starts(sim, "digest"), 0);
+    scenario_end(sim);
 }
 
-// Busybox's ntpd keeps a clock right and leaves the kernel saying that it is not.
-static void clocks_that_agree_are_right_enough_whatever_their_kernels_say(void **state)
+// BusyBox ntpd keeps the clock accurate, but leaves the kernel reporting it as unsynchronized.
+static void agreeing_clocks_count_as_synchronized(void **state)
 {
     (void)state;
     char problem[256];
-    struct sim_job job = by_the_calendar();
+    struct sim_job job = cron_job();
     job.max_clock_error_ms = 1000;
     for (size_t count = 1; count <= 3; count++) {
-        struct sim *sim = story_begin(40, count, NOON);
+        struct sim *sim = scenario_begin(40, count, NOON);
         for (size_t i = 0; i < count; i++)
             sim_node_set_time_source(sim->nodes[i], false);
-        story_define(sim->nodes[0], &job);
+        scenario_define(sim->nodes[0], &job);
         sim_run(sim, MINUTES(11));
         problem_of(sim->nodes[0], problem);
-        assert_int_equal(story_starts(sim, "digest"), count > 1 ? 2 : 0); // who is alone has no witness
+        // A single node has no peer to compare clocks with
+        assert_int_equal(scenario_starts(sim, "digest"), count > 1 ? 2 : 0);
         assert_int_equal(strstr(problem, "no eligible node") != NULL, count == 1);
-        story_end(sim);
+        scenario_end(sim);
     }
 }
 
-// Seed 1220001034. It took the one nearer to what its own clock showed, and undid all that it knew.
-static void who_has_no_clock_believes_of_two_others_the_one_that_its_disk_agrees_with(void **state)
+// Regression (seed 1220001034): the node followed the peer closer to its own wrong clock and undid its
+// history.
+static void untrusted_node_follows_peer_that_matches_stored_time(void **state)
 {
     (void)state;
-    struct sim *sim = story_begin(89, 3, NOON);
+    struct sim *sim = scenario_begin(89, 3, NOON);
     const struct sim_job pulse = {.name = "pulse", .every_ms = SECONDS(20), .work = {"for=300"}};
-    story_define(sim->nodes[0], &pulse);
+    scenario_define(sim->nodes[0], &pulse);
     sim_run(sim, MINUTES(3));
-    struct sim_node *lost = story_owner(sim, "pulse"), *behind = story_other(sim, lost);
+    struct sim_node *lost = scenario_owner(sim, "pulse"), *behind = scenario_other(sim, lost);
     for (size_t i = 0; i < sim->node_count; i++)
         sim_node_set_time_source(sim->nodes[i], false);
     sim_node_power_cut(lost);
@@ -277,10 +280,10 @@ static void who_has_no_clock_believes_of_two_others_the_one_that_its_disk_agrees
         if (lost->core && lost->core->self.is_ready)
             assert_true(lost->core->self.wall_ms > sim_wall_ms(sim) - (int64_t)MINUTES(5));
     }
-    story_end(sim);
+    scenario_end(sim);
 }
 
-// --- clocks that jump, and machines that sleep ---
+// --- clock steps and sleep ---
 
 static void all_step(struct sim *sim, int64_t by_ms)
 {
@@ -297,98 +300,98 @@ static void all_sleep(struct sim *sim, int64_t for_ms)
         sim_node_wake(sim->nodes[i]);
 }
 
-// Six due times are passed over by all three machines. How many of them run, and how many are missed?
-static void pass_over(uint64_t seed, void (*pass)(struct sim *sim, int64_t ms),
-                      enum definition_catch_up catch_up, size_t expected)
+// Makes all three nodes jump over six due times, and checks how many of those run and how many are missed.
+static void jump_ahead(uint64_t seed, void (*pass)(struct sim *sim, int64_t ms),
+                       enum definition_catch_up catch_up, size_t expected)
 {
-    struct sim *sim = story_begin(seed, 3, NOON);
-    struct sim_job job = by_the_calendar();
+    struct sim *sim = scenario_begin(seed, 3, NOON);
+    struct sim_job job = cron_job();
     job.catch_up = catch_up;
     job.catch_up_within_ms = HOURS(2);
-    story_define(sim->nodes[0], &job);
-    story_until(sim, "2026-09-22 12:22:30");
-    size_t starts = story_starts(sim, "digest");
+    scenario_define(sim->nodes[0], &job);
+    scenario_until(sim, "2026-09-22 12:22:30");
+    size_t starts = scenario_starts(sim, "digest");
     assert_int_equal(starts, 4);
     pass(sim, (int64_t)MINUTES(30)); // to 12:52:30
     sim_run(sim, MINUTES(2));
-    assert_int_equal(story_starts(sim, "digest"), starts + expected);
-    sim_run(sim, MINUTES(10)); // 12:55 and 13:00, and nothing once more
-    assert_int_equal(story_starts(sim, "digest"), starts + expected + 2);
-    struct sim_node *node = story_owner(sim, "digest");
+    assert_int_equal(scenario_starts(sim, "digest"), starts + expected);
+    sim_run(sim, MINUTES(10)); // 12:55 and 13:00 run, and nothing is repeated
+    assert_int_equal(scenario_starts(sim, "digest"), starts + expected + 2);
+    struct sim_node *node = scenario_owner(sim, "digest");
     assert_non_null(node);
-    assert_int_equal(story_count(node, "digest", LEDGER_MISSED), 6 - expected);
-    assert_int_equal(story_count(node, "digest", LEDGER_OK), starts + expected + 2);
-    story_end(sim);
+    assert_int_equal(scenario_count(node, "digest", LEDGER_MISSED), 6 - expected);
+    assert_int_equal(scenario_count(node, "digest", LEDGER_OK), starts + expected + 2);
+    scenario_end(sim);
 }
 
 static void a_step_forward_is_caught_up_once(void **state)
 {
     (void)state;
-    pass_over(31, all_step, DEFINITION_CATCH_UP_LAST, 1);
-    pass_over(32, all_step, DEFINITION_CATCH_UP_NONE, 0);
-    pass_over(33, all_step, DEFINITION_CATCH_UP_ALL, 6);
+    jump_ahead(31, all_step, DEFINITION_CATCH_UP_LAST, 1);
+    jump_ahead(32, all_step, DEFINITION_CATCH_UP_NONE, 0);
+    jump_ahead(33, all_step, DEFINITION_CATCH_UP_ALL, 6);
 }
 
 static void a_sleep_is_no_different_from_a_step(void **state)
 {
     (void)state;
-    pass_over(34, all_sleep, DEFINITION_CATCH_UP_LAST, 1);
-    pass_over(35, all_sleep, DEFINITION_CATCH_UP_NONE, 0);
-    pass_over(36, all_sleep, DEFINITION_CATCH_UP_ALL, 6);
+    jump_ahead(34, all_sleep, DEFINITION_CATCH_UP_LAST, 1);
+    jump_ahead(35, all_sleep, DEFINITION_CATCH_UP_NONE, 0);
+    jump_ahead(36, all_sleep, DEFINITION_CATCH_UP_ALL, 6);
 }
 
 static void a_fleet_that_steps_back_fires_nothing_twice(void **state)
 {
     (void)state;
-    struct sim *sim = story_begin(37, 3, NOON);
-    const struct sim_job job = by_the_calendar();
-    story_define(sim->nodes[0], &job);
-    story_until(sim, "2026-09-22 12:32:30");
-    size_t starts = story_starts(sim, "digest");
+    struct sim *sim = scenario_begin(37, 3, NOON);
+    const struct sim_job job = cron_job();
+    scenario_define(sim->nodes[0], &job);
+    scenario_until(sim, "2026-09-22 12:32:30");
+    size_t starts = scenario_starts(sim, "digest");
     all_step(sim, -(int64_t)MINUTES(20));
-    sim_run(sim, MINUTES(19)); // these times were there before
-    assert_int_equal(story_starts(sim, "digest"), starts);
+    sim_run(sim, MINUTES(19)); // the clocks repeat times that have already run
+    assert_int_equal(scenario_starts(sim, "digest"), starts);
     sim_run(sim, MINUTES(11));
-    assert_int_equal(story_starts(sim, "digest"), starts + 2);
-    story_end(sim);
+    assert_int_equal(scenario_starts(sim, "digest"), starts + 2);
+    scenario_end(sim);
 }
 
-// It runs when the job moves on, and ends before it was due by the next owner's clock.
-static void a_run_by_a_clock_ahead_holds_up_nothing(void **state)
+// The job changes owner during a run, and the run ends before its due time by the new owner's clock.
+static void run_started_by_fast_clock_blocks_nothing(void **state)
 {
     (void)state;
-    struct sim *sim = story_begin(3, 3, NOON);
+    struct sim *sim = scenario_begin(3, 3, NOON);
     const struct sim_job job = {.name = "tick", .every_ms = SECONDS(30), .work = {"for=4000"}};
     const struct control_request drain = {.kind = CONTROL_DRAIN};
-    story_define(sim->nodes[0], &job);
+    scenario_define(sim->nodes[0], &job);
     sim_run(sim, SECONDS(20));
-    struct sim_node *owner = story_owner(sim, "tick");
+    struct sim_node *owner = scenario_owner(sim, "tick");
     sim_node_step_clock(owner, (int64_t)SECONDS(20));
     sim_run(sim, SECONDS(60));
     while (!owner->core || !owner->core->runs.count)
         sim_run(sim, 500);
-    sim_answer_free(sim_person_ask(sim, owner, &drain));
+    sim_answer_free(sim_person_request(sim, owner, &drain));
     sim_run(sim, SECONDS(10));
     size_t before = sim->check->start_count;
-    assert_ptr_not_equal(story_owner(sim, "tick"), owner);
+    assert_ptr_not_equal(scenario_owner(sim, "tick"), owner);
     sim_run(sim, MINUTES(3));
     assert_in_range(sim->check->start_count - before, 5, 7);
-    story_end(sim);
+    scenario_end(sim);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_run_by_a_clock_ahead_holds_up_nothing),
-        cmocka_unit_test(a_clock_far_from_the_others_is_not_believed),
-        cmocka_unit_test(of_two_that_differ_neither_condemns_itself),
-        cmocka_unit_test(a_machine_that_comes_up_in_the_past_waits_for_its_clock),
-        cmocka_unit_test(intervals_go_on_without_a_clock),
-        cmocka_unit_test(a_person_vouches_where_there_is_no_time_source),
+        cmocka_unit_test(run_started_by_fast_clock_blocks_nothing),
+        cmocka_unit_test(outlier_clock_is_not_trusted),
+        cmocka_unit_test(two_disagreeing_clocks_both_stay_trusted),
+        cmocka_unit_test(node_booted_in_past_waits_for_its_clock),
+        cmocka_unit_test(intervals_run_without_trusted_clock),
+        cmocka_unit_test(operator_can_trust_clock_without_time_source),
         cmocka_unit_test(a_step_back_fires_nothing_twice),
-        cmocka_unit_test(too_strict_a_job_says_how_wrong_the_clocks_may_be),
-        cmocka_unit_test(clocks_that_agree_are_right_enough_whatever_their_kernels_say),
-        cmocka_unit_test(who_has_no_clock_believes_of_two_others_the_one_that_its_disk_agrees_with),
+        cmocka_unit_test(job_with_tight_clock_limit_reports_clock_error),
+        cmocka_unit_test(agreeing_clocks_count_as_synchronized),
+        cmocka_unit_test(untrusted_node_follows_peer_that_matches_stored_time),
         cmocka_unit_test(a_step_forward_is_caught_up_once),
         cmocka_unit_test(a_sleep_is_no_different_from_a_step),
         cmocka_unit_test(a_fleet_that_steps_back_fires_nothing_twice),

@@ -1,4 +1,5 @@
-// story_false_ends.c - the moments in which a false time ends: what was decided of times that are near.
+// story_false_ends.c - edge cases when a clock jump is corrected, mainly records for due times in the near
+// future.
 #include "tests/sim/story.h"
 
 #include "node/core/effect.h"
@@ -19,8 +20,8 @@ static const struct sim_job pulse = {.name = "pulse", .every_ms = SECONDS(5), .w
 static const struct sim_job each = {
     .name = "pulse", .every_ms = SECONDS(5), .spread = DEFINITION_SPREAD_ALL, .work = {"for=300"}};
 
-// The disk says of a due time that is near, by the clock that is right, that it was missed.
-static void put_verdict(struct sim_node *node, const struct sim_node *signer, int64_t due_ms)
+// Writes a skip record to the node's disk that marks an upcoming due time as missed.
+static void put_skip_record(struct sim_node *node, const struct sim_node *signer, int64_t due_ms)
 {
     const struct ledger_verdict verdict = {.occurrence = sim_liar_due(node, "main/pulse", due_ms),
                                            .last_due_ms = due_ms,
@@ -42,43 +43,43 @@ static void put_verdict(struct sim_node *node, const struct sim_node *signer, in
     buffer_deinit(&envelope);
 }
 
-static void each_due_time_has_an_outcome(struct sim *sim)
+static void assert_all_outcomes(struct sim *sim)
 {
     sim_run(sim, MINUTES(5));
     for (size_t i = 0; i < sim->node_count; i++)
-        assert_int_equal(story_count(sim->nodes[i], "pulse", LEDGER_OPEN), 0);
-    story_end(sim);
+        assert_int_equal(scenario_count(sim->nodes[i], "pulse", LEDGER_OPEN), 0);
+    scenario_end(sim);
 }
 
-static void what_was_decided_of_the_next_minute_is_undone(void **state)
+static void skip_record_for_next_minute_is_undone(void **state)
 {
     (void)state;
-    struct sim *sim = story_begin(1, 1, "2026-09-22 12:00:00");
+    struct sim *sim = scenario_begin(1, 1, "2026-09-22 12:00:00");
     struct sim_node *node = sim->nodes[0];
-    story_define(node, &pulse);
+    scenario_define(node, &pulse);
     sim_run(sim, MINUTES(1));
-    const int64_t due_ms = story_time("2026-09-22 12:02:00");
-    put_verdict(node, node, due_ms);
+    const int64_t due_ms = scenario_time("2026-09-22 12:02:00");
+    put_skip_record(node, node, due_ms);
     sim_node_power_cut(node);
     sim_node_step_clock(node, HOURS(24));
     sim_node_switch_on(node);
     sim_run(sim, SECONDS(10));
     sim_node_step_clock(node, -(int64_t)HOURS(24));
-    each_due_time_has_an_outcome(sim);
+    assert_all_outcomes(sim);
 }
 
-// Both were in the future, and one is right again a moment before the other.
-static void who_does_not_know_the_time_yet_hands_no_job_over(void **state)
+// Both clocks were ahead, and one is corrected just before the other.
+static void node_unsure_of_time_hands_no_job_over(void **state)
 {
     (void)state;
     const int64_t ahead_ms[] = {HOURS(11), HOURS(24)};
     for (uint64_t turn = 0; turn < 32; turn++) {
         uint64_t wait_ms = turn % 8 * 400;
-        struct sim *sim = story_begin(2 + turn / 8, 2, "2026-09-22 12:00:00");
-        story_define(sim->nodes[0], &pulse);
+        struct sim *sim = scenario_begin(2 + turn / 8, 2, "2026-09-22 12:00:00");
+        scenario_define(sim->nodes[0], &pulse);
         sim_run(sim, MINUTES(1));
         for (size_t i = 0; i < 2; i++) {
-            put_verdict(sim->nodes[i], sim->nodes[1], story_time("2026-09-22 12:02:00"));
+            put_skip_record(sim->nodes[i], sim->nodes[1], scenario_time("2026-09-22 12:02:00"));
             sim_node_power_cut(sim->nodes[i]);
             sim_node_step_clock(sim->nodes[i], ahead_ms[i]);
             sim_node_switch_on(sim->nodes[i]);
@@ -90,81 +91,82 @@ static void who_does_not_know_the_time_yet_hands_no_job_over(void **state)
             sim_node_step_clock(sim->nodes[i], -ahead_ms[i]);
             sim_run(sim, 200);
         }
-        each_due_time_has_an_outcome(sim);
+        assert_all_outcomes(sim);
     }
 }
 
-// It hears of the job before it hears what time it is.
-static void who_comes_with_a_clock_behind_skips_nothing_of_before(void **state)
+// The node receives the job before it learns the fleet's time.
+static void joining_node_with_slow_clock_skips_no_earlier_runs(void **state)
 {
     (void)state;
     for (uint64_t seed = 1; seed <= 8; seed++) {
-        struct sim *sim = sim_new(seed, 3, story_time("2026-09-22 12:00:00"));
+        struct sim *sim = sim_new(seed, 3, scenario_time("2026-09-22 12:00:00"));
         sim_fleet_make_late(sim->fleet, 2);
         sim_node_switch_on(sim->nodes[0]);
         sim_node_switch_on(sim->nodes[1]);
         sim_run(sim, SECONDS(5));
-        story_define(sim->nodes[0], &each);
-        story_pause(sim->nodes[0], "pulse");
-        story_admit(sim->nodes[0], 2);
+        scenario_define(sim->nodes[0], &each);
+        scenario_pause(sim->nodes[0], "pulse");
+        scenario_admit(sim->nodes[0], 2);
         sim_node_step_clock(sim->nodes[2], -(int64_t)HOURS(2));
         sim_node_switch_on(sim->nodes[2]);
         sim_run(sim, SECONDS(20));
         sim_node_step_clock(sim->nodes[2], HOURS(2));
-        story_resume(sim->nodes[0], "pulse");
-        each_due_time_has_an_outcome(sim);
+        scenario_resume(sim->nodes[0], "pulse");
+        assert_all_outcomes(sim);
     }
 }
 
-// A disk has a record of a time that has not come. By the clock that showed when it was read there was
-// nothing wrong with it, and that is set right before anybody compares it.
-static void what_is_to_come_goes_when_the_clock_is_set_right_after_the_start(void **state)
+// The disk has a future record that looked valid by the clock at load time. The clock is then corrected
+// before any peer has compared clocks with the node.
+static void future_record_is_undone_by_correction_after_boot(void **state)
 {
     (void)state;
     for (uint64_t wait_ms = 100; wait_ms < 2000; wait_ms += 200) {
-        struct sim *sim = story_begin(93, 3, "2026-09-22 12:00:00");
+        struct sim *sim = scenario_begin(93, 3, "2026-09-22 12:00:00");
         struct sim_node *node = sim->nodes[1];
-        const int64_t due_ms = story_time("2026-09-22 23:00:00");
-        story_define(node, &pulse);
+        const int64_t due_ms = scenario_time("2026-09-22 23:00:00");
+        scenario_define(node, &pulse);
         sim_run(sim, MINUTES(1));
-        put_verdict(node, sim->nodes[0], due_ms);
+        put_skip_record(node, sim->nodes[0], due_ms);
         sim_node_power_cut(node);
         sim_node_step_clock(node, HOURS(22));
-        story_cut(sim, 1 << 1, 5);
+        scenario_partition(sim, 1 << 1, 5);
         sim_node_switch_on(node);
         sim_run(sim, wait_ms);
         sim_node_step_clock(node, -(int64_t)HOURS(22));
         sim_net_heal_all(sim);
         sim_run(sim, MINUTES(3));
         sim_copies_check(sim, node, "main/pulse");
-        story_end(sim);
+        scenario_end(sim);
     }
 }
 
-// All from the power cut to tomorrow is one verdict, which is undone. One of a due time in its middle stays.
-static void a_claim_closed_in_a_false_time_hides_no_due_time_before_it(void **state)
+// One skip record covers the time from the power cut to tomorrow and is undone. A second record, for one due
+// time within that range, stays.
+static void claim_closed_during_jump_hides_no_earlier_due_time(void **state)
 {
     (void)state;
-    struct sim *sim = story_begin(1, 1, "2026-09-22 12:00:00");
+    struct sim *sim = scenario_begin(1, 1, "2026-09-22 12:00:00");
     struct sim_node *node = sim->nodes[0];
-    story_define(node, &pulse);
+    scenario_define(node, &pulse);
     sim_run(sim, MINUTES(1));
     sim_node_power_cut(node);
     sim_node_step_clock(node, HOURS(24));
     sim_node_switch_on(node);
-    story_until(sim, "2026-09-22 12:02:10");
-    put_verdict(node, node, story_time("2026-09-22 12:02:00"));
+    scenario_until(sim, "2026-09-22 12:02:10");
+    put_skip_record(node, node, scenario_time("2026-09-22 12:02:00"));
     sim_node_step_clock(node, -(int64_t)HOURS(24));
-    each_due_time_has_an_outcome(sim);
+    assert_all_outcomes(sim);
 }
 
-// Seed 1080002473. The process that undoes it knows no cursor but the false one, and no time but a false one.
-static void a_false_time_undone_by_another_one_leaves_nothing_decided(void **state)
+// The process that undoes a clock jump has only a wrong cursor and a wrong clock itself (seed 1080002473).
+static void jump_undone_during_second_jump_leaves_no_cursor(void **state)
 {
     (void)state;
-    struct sim *sim = story_begin(1, 1, "2026-09-22 12:00:00");
+    struct sim *sim = scenario_begin(1, 1, "2026-09-22 12:00:00");
     struct sim_node *node = sim->nodes[0];
-    story_define(node, &pulse);
+    scenario_define(node, &pulse);
     sim_run(sim, MINUTES(1));
     sim_node_power_cut(node);
     sim_node_step_clock(node, HOURS(24));
@@ -175,9 +177,9 @@ static void a_false_time_undone_by_another_one_leaves_nothing_decided(void **sta
     sim_node_step_clock(node, (int64_t)MINUTES(110) - (int64_t)HOURS(24));
     for (int i = 0; i < 1000 && sim_node_is_up(node); i++)
         sim_run(sim, 10);
-    assert_false(sim_node_is_up(node)); // it begins anew
+    assert_false(sim_node_is_up(node)); // the network process is restarting
     sim_node_step_clock(node, -(int64_t)MINUTES(110));
-    each_due_time_has_an_outcome(sim);
+    assert_all_outcomes(sim);
 }
 
 static bool trusts_clock_after_boot(struct sim_node *node, int64_t step_ms)
@@ -190,48 +192,49 @@ static bool trusts_clock_after_boot(struct sim_node *node, int64_t step_ms)
     return clock_is_trusted(&node->core->self);
 }
 
-// Seed 1250006740. It trusted its clock, and the only other node undid an hour that had been.
-static void a_disk_without_jobs_speaks_against_a_clock_too(void **state)
+// Regression (seed 1250006740): the node trusted its wrong clock, so its only peer undid an hour of real
+// history.
+static void stored_time_detects_slow_clock_without_jobs(void **state)
 {
     (void)state;
     for (int64_t back_ms = (int64_t)HOURS(1); back_ms <= (int64_t)HOURS(7); back_ms *= 7) {
-        struct sim *sim = story_begin(1, 1, "2026-09-22 12:00:00");
+        struct sim *sim = scenario_begin(1, 1, "2026-09-22 12:00:00");
         struct sim_node *node = sim->nodes[0];
         sim_run(sim, MINUTES(1));
         assert_false(trusts_clock_after_boot(node, -back_ms));
         assert_false(trusts_clock_after_boot(node, 0));
-        sim_run(sim, MINUTES(40)); // it gets no better by going on
+        sim_run(sim, MINUTES(40)); // the clock does not become trusted with time
         assert_false(clock_is_trusted(&node->core->self));
         assert_true(trusts_clock_after_boot(node, back_ms));
-        story_end(sim);
+        scenario_end(sim);
     }
 }
 
-static void but_not_with_a_time_that_was_found_false(void **state)
+static void stored_time_from_wrong_clock_is_ignored(void **state)
 {
     (void)state;
-    struct sim *sim = story_begin(1, 1, "2026-09-22 12:00:00");
+    struct sim *sim = scenario_begin(1, 1, "2026-09-22 12:00:00");
     struct sim_node *node = sim->nodes[0];
-    sim_node_step_clock(node, HOURS(7)); // far enough to be stored
+    sim_node_step_clock(node, HOURS(7)); // far enough ahead for the node to store the time
     sim_node_set_time_source(node, true);
     sim_run(sim, MINUTES(1));
     sim_node_step_clock(node, -(int64_t)HOURS(2));
     sim_run(sim, MINUTES(15));
     assert_true(trusts_clock_after_boot(node, 0));
-    story_end(sim);
+    scenario_end(sim);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(what_was_decided_of_the_next_minute_is_undone),
-        cmocka_unit_test(who_does_not_know_the_time_yet_hands_no_job_over),
-        cmocka_unit_test(what_is_to_come_goes_when_the_clock_is_set_right_after_the_start),
-        cmocka_unit_test(who_comes_with_a_clock_behind_skips_nothing_of_before),
-        cmocka_unit_test(a_claim_closed_in_a_false_time_hides_no_due_time_before_it),
-        cmocka_unit_test(a_false_time_undone_by_another_one_leaves_nothing_decided),
-        cmocka_unit_test(a_disk_without_jobs_speaks_against_a_clock_too),
-        cmocka_unit_test(but_not_with_a_time_that_was_found_false),
+        cmocka_unit_test(skip_record_for_next_minute_is_undone),
+        cmocka_unit_test(node_unsure_of_time_hands_no_job_over),
+        cmocka_unit_test(future_record_is_undone_by_correction_after_boot),
+        cmocka_unit_test(joining_node_with_slow_clock_skips_no_earlier_runs),
+        cmocka_unit_test(claim_closed_during_jump_hides_no_earlier_due_time),
+        cmocka_unit_test(jump_undone_during_second_jump_leaves_no_cursor),
+        cmocka_unit_test(stored_time_detects_slow_clock_without_jobs),
+        cmocka_unit_test(stored_time_from_wrong_clock_is_ignored),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

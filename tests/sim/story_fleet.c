@@ -1,4 +1,5 @@
-// story_fleet.c - several nodes: one owner, one run, one story, whoever is asked; deaths and moves.
+// story_fleet.c - basic fleet behavior: one owner, one run and the same history on all nodes; failover and
+// handoff.
 #include "tests/sim/story.h"
 
 #include "node/core/job/jobs.h"
@@ -16,78 +17,78 @@ static const struct sim_job tick = {.name = "tick", .every_ms = SECONDS(1), .wor
 static void three_nodes_find_each_other(void **state)
 {
     (void)state;
-    struct sim *sim = sim_new(1, 3, story_time("2026-09-22 10:00:00"));
+    struct sim *sim = sim_new(1, 3, scenario_time("2026-09-22 10:00:00"));
     for (size_t i = 0; i < 3; i++)
         sim_node_switch_on(sim->nodes[i]);
-    uint64_t took_ms = story_wait(sim, story_all_see_all, NULL, SECONDS(10));
-    print_message("three nodes see each other %llu ms after power\n", (unsigned long long)took_ms);
-    story_end(sim);
+    uint64_t took_ms = scenario_wait(sim, scenario_all_connected, NULL, SECONDS(10));
+    print_message("three nodes see each other %llu ms after power-on\n", (unsigned long long)took_ms);
+    scenario_end(sim);
 }
 
 static void twenty_nodes_find_each_other(void **state)
 {
     (void)state;
-    struct sim *sim = sim_new(2, 20, story_time("2026-09-22 10:00:00"));
+    struct sim *sim = sim_new(2, 20, scenario_time("2026-09-22 10:00:00"));
     for (size_t i = 0; i < 20; i++)
         sim_node_switch_on(sim->nodes[i]);
-    uint64_t took_ms = story_wait(sim, story_all_see_all, NULL, SECONDS(5));
-    print_message("twenty nodes see each other %llu ms after power\n", (unsigned long long)took_ms);
+    uint64_t took_ms = scenario_wait(sim, scenario_all_connected, NULL, SECONDS(5));
+    print_message("twenty nodes see each other %llu ms after power-on\n", (unsigned long long)took_ms);
     sim_run(sim, SECONDS(10));
-    story_define(sim->nodes[7], &digest);
+    scenario_define(sim->nodes[7], &digest);
     sim_run(sim, MINUTES(3));
-    assert_true(story_tables_equal(sim));
-    assert_int_equal(story_owner_count(sim, "digest"), 1);
+    assert_true(scenario_tables_equal(sim));
+    assert_int_equal(scenario_owner_count(sim, "digest"), 1);
     for (size_t i = 0; i < 20; i++)
-        story_all(sim->nodes[i], "digest", LEDGER_OK);
-    assert_int_equal(sim->check->double_count, 0);
-    story_end(sim);
+        scenario_all(sim->nodes[i], "digest", LEDGER_OK);
+    assert_int_equal(sim->check->duplicate_count, 0);
+    scenario_end(sim);
 }
 
-static void one_of_three_runs_it_and_all_know(void **state)
+static void one_of_three_nodes_runs_job_and_all_report_it(void **state)
 {
     (void)state;
-    struct sim *sim = story_begin(3, 3, "2026-09-22 10:00:00");
-    story_define(sim->nodes[0], &digest);
+    struct sim *sim = scenario_begin(3, 3, "2026-09-22 10:00:00");
+    scenario_define(sim->nodes[0], &digest);
     sim_run(sim, MINUTES(20));
-    assert_int_equal(story_owner_count(sim, "digest"), 1);
+    assert_int_equal(scenario_owner_count(sim, "digest"), 1);
     for (size_t i = 0; i < 3; i++)
-        story_all(sim->nodes[i], "digest", LEDGER_OK);
-    assert_int_equal(story_starts(sim, "digest"), 40);
-    assert_int_equal(sim->check->double_count, 0);
-    assert_true(story_tables_equal(sim));
-    story_end(sim);
+        scenario_all(sim->nodes[i], "digest", LEDGER_OK);
+    assert_int_equal(scenario_starts(sim, "digest"), 40);
+    assert_int_equal(sim->check->duplicate_count, 0);
+    assert_true(scenario_tables_equal(sim));
+    scenario_end(sim);
 }
 
 static void a_lossy_network_changes_nothing(void **state)
 {
     (void)state;
-    struct sim *sim = story_begin(4, 5, "2026-09-22 10:00:00");
+    struct sim *sim = scenario_begin(4, 5, "2026-09-22 10:00:00");
     sim->net->loss = 100; // one datagram in ten
-    sim->net->twice = 20;
+    sim->net->duplication = 20;
     sim->net->max_ms = 80;
-    story_define(sim->nodes[0], &digest);
+    scenario_define(sim->nodes[0], &digest);
     sim_run(sim, MINUTES(10));
     for (size_t i = 0; i < 5; i++)
-        story_all(sim->nodes[i], "digest", LEDGER_OK);
-    assert_int_equal(story_starts(sim, "digest"), 20);
-    assert_int_equal(sim->check->double_count, 0);
-    story_end(sim);
+        scenario_all(sim->nodes[i], "digest", LEDGER_OK);
+    assert_int_equal(scenario_starts(sim, "digest"), 20);
+    assert_int_equal(sim->check->duplicate_count, 0);
+    scenario_end(sim);
 }
 
-static void each_node_runs_a_job_for_all(void **state)
+static void per_node_job_runs_on_every_node(void **state)
 {
     (void)state;
-    struct sim *sim = story_begin(5, 3, "2026-09-22 10:00:00");
+    struct sim *sim = scenario_begin(5, 3, "2026-09-22 10:00:00");
     const struct sim_job uplink = {
         .name = "uplink", .every_ms = SECONDS(60), .spread = DEFINITION_SPREAD_ALL, .work = {"for=500"}};
-    story_define(sim->nodes[0], &uplink);
+    scenario_define(sim->nodes[0], &uplink);
     sim_run(sim, MINUTES(10));
-    assert_int_equal(story_starts(sim, "uplink"), 30);
-    assert_int_equal(sim->check->double_count, 0);
-    story_end(sim);
+    assert_int_equal(scenario_starts(sim, "uplink"), 30);
+    assert_int_equal(sim->check->duplicate_count, 0);
+    scenario_end(sim);
 }
 
-// A run of the job on another node than this one, begun after an instant.
+// Identifies a start of the job after a given time, on any node but the one that died.
 struct successor {
     const struct sim_node *died;
     uint64_t after_ms;
@@ -112,23 +113,24 @@ static void a_successor_starts_within_seconds_of_a_death(void **state)
     uint64_t worst_ms = 0, sum_ms = 0;
     enum { DEATHS = 20 };
     for (uint64_t seed = 1; seed <= DEATHS; seed++) {
-        struct sim *sim = story_begin(seed, 3, "2026-09-22 10:00:00");
-        story_define(sim->nodes[0], &tick);
+        struct sim *sim = scenario_begin(seed, 3, "2026-09-22 10:00:00");
+        scenario_define(sim->nodes[0], &tick);
         sim_run(sim, SECONDS(20) + sim_random(sim, 3000));
-        struct sim_node *owner = story_owner(sim, "tick");
+        struct sim_node *owner = scenario_owner(sim, "tick");
         assert_non_null(owner);
         struct successor wanted = {.died = owner, .after_ms = sim->now_ms};
         if (seed % 2)
             sim_node_power_cut(owner);
         else
             sim_node_kill(owner);
-        uint64_t took_ms = story_wait(sim, has_started, &wanted, SECONDS(60));
+        uint64_t took_ms = scenario_wait(sim, has_started, &wanted, SECONDS(60));
         worst_ms = MAX_OF(worst_ms, took_ms);
         sum_ms += took_ms;
         sim_run(sim, SECONDS(30));
-        story_count(story_other(sim, owner), "tick", LEDGER_OK); // every due time has an outcome
-        assert_int_equal(sim->check->double_count, 0);
-        story_end(sim);
+        scenario_count(scenario_other(sim, owner), "tick",
+                       LEDGER_OK); // checks that every due time has an outcome
+        assert_int_equal(sim->check->duplicate_count, 0);
+        scenario_end(sim);
     }
     print_message("first start by the successor: mean %llu ms, worst %llu ms of %d deaths\n",
                   (unsigned long long)(sum_ms / DEATHS), (unsigned long long)worst_ms, DEATHS);
@@ -138,89 +140,89 @@ static void a_successor_starts_within_seconds_of_a_death(void **state)
 static void a_returning_node_gets_its_job_back(void **state)
 {
     (void)state;
-    struct sim *sim = story_begin(6, 3, "2026-09-22 10:00:00");
-    story_define(sim->nodes[0], &tick);
+    struct sim *sim = scenario_begin(6, 3, "2026-09-22 10:00:00");
+    scenario_define(sim->nodes[0], &tick);
     sim_run(sim, SECONDS(20));
-    struct sim_node *owner = story_owner(sim, "tick");
+    struct sim_node *owner = scenario_owner(sim, "tick");
     assert_non_null(owner);
     sim_node_power_cut(owner);
     sim_run(sim, SECONDS(60));
-    struct sim_node *successor = story_owner(sim, "tick");
+    struct sim_node *successor = scenario_owner(sim, "tick");
     assert_non_null(successor);
     assert_ptr_not_equal(successor, owner);
     sim_node_switch_on(owner);
     sim_run(sim, SECONDS(60));
-    assert_ptr_equal(story_owner(sim, "tick"), owner);
+    assert_ptr_equal(scenario_owner(sim, "tick"), owner);
     for (size_t i = 0; i < 3; i++)
-        story_count(sim->nodes[i], "tick", LEDGER_OK);
-    assert_int_equal(sim->check->double_count, 0);
-    assert_true(story_outcomes_equal(sim, "tick"));
-    story_end(sim);
+        scenario_count(sim->nodes[i], "tick", LEDGER_OK);
+    assert_int_equal(sim->check->duplicate_count, 0);
+    assert_true(scenario_outcomes_equal(sim, "tick"));
+    scenario_end(sim);
 }
 
 static void drain(struct sim_node *node, bool undo)
 {
     const struct control_request request = {.kind = CONTROL_DRAIN, .undo = undo};
-    struct sim_answer *answer = sim_person_ask(node->sim, node, &request);
+    struct sim_answer *answer = sim_person_request(node->sim, node, &request);
     assert_true(answer->is_done);
     assert_int_equal(answer->exit_status, 0);
     sim_answer_free(answer);
 }
 
-static void planned_moves_miss_nothing_and_double_nothing(void **state)
+static void planned_moves_cause_no_misses_or_duplicates(void **state)
 {
     (void)state;
-    struct sim *sim = story_begin(7, 3, "2026-09-22 10:00:00");
-    story_define(sim->nodes[0], &tick);
+    struct sim *sim = scenario_begin(7, 3, "2026-09-22 10:00:00");
+    scenario_define(sim->nodes[0], &tick);
     sim_run(sim, SECONDS(20));
     for (int move = 0; move < 50; move++) {
-        struct sim_node *owner = story_owner(sim, "tick");
+        struct sim_node *owner = scenario_owner(sim, "tick");
         assert_non_null(owner);
         drain(owner, false);
         sim_run(sim, sim_between(sim, 500, 5000));
-        assert_ptr_not_equal(story_owner(sim, "tick"), owner);
+        assert_ptr_not_equal(scenario_owner(sim, "tick"), owner);
         drain(owner, true);
         sim_run(sim, sim_between(sim, 500, 12000));
     }
     sim_run(sim, SECONDS(10));
-    assert_int_equal(sim->check->double_count, 0);
-    assert_int_equal(story_starts(sim, "tick"), story_due_count(sim->nodes[0], "tick") + 5);
-    story_all(sim->nodes[0], "tick", LEDGER_OK);
-    assert_true(story_outcomes_equal(sim, "tick"));
-    story_end(sim);
+    assert_int_equal(sim->check->duplicate_count, 0);
+    assert_int_equal(scenario_starts(sim, "tick"), scenario_due_count(sim->nodes[0], "tick") + 5);
+    scenario_all(sim->nodes[0], "tick", LEDGER_OK);
+    assert_true(scenario_outcomes_equal(sim, "tick"));
+    scenario_end(sim);
 }
 
-static void a_stopped_node_takes_its_jobs_anew_before_it_starts_anything(void **state)
+static void stopped_node_repeats_takeover_before_starting(void **state)
 {
     (void)state;
     for (uint64_t seed = 1; seed <= 10; seed++) {
-        struct sim *sim = story_begin(seed, 3, "2026-09-22 10:00:00");
-        story_define(sim->nodes[0], &tick);
+        struct sim *sim = scenario_begin(seed, 3, "2026-09-22 10:00:00");
+        scenario_define(sim->nodes[0], &tick);
         sim_run(sim, SECONDS(20) + sim_random(sim, 2000));
-        struct sim_node *owner = story_owner(sim, "tick");
+        struct sim_node *owner = scenario_owner(sim, "tick");
         assert_non_null(owner);
         sim_node_stop(owner);
         sim_run(sim, SECONDS(30));
         sim_node_continue(owner);
         sim_run(sim, SECONDS(60));
-        assert_int_equal(sim->check->double_count, 0);
+        assert_int_equal(sim->check->duplicate_count, 0);
         for (size_t i = 0; i < 3; i++)
-            story_count(sim->nodes[i], "tick", LEDGER_OK);
-        assert_true(story_outcomes_equal(sim, "tick"));
-        story_end(sim);
+            scenario_count(sim->nodes[i], "tick", LEDGER_OK);
+        assert_true(scenario_outcomes_equal(sim, "tick"));
+        scenario_end(sim);
     }
 }
 
-// What it had claimed before it fell asleep is long past when it wakes; the newest due time is caught up.
-static void a_node_that_slept_starts_nothing_of_long_ago(void **state)
+// The node's claims are long past when it wakes up. Only the newest due time is caught up.
+static void node_starts_no_stale_claims_after_sleep(void **state)
 {
     (void)state;
-    struct sim *sim = story_begin(12, 3, "2026-09-22 10:00:00");
+    struct sim *sim = scenario_begin(12, 3, "2026-09-22 10:00:00");
     struct sim_node *node = sim->nodes[1];
     const struct sim_job each = {
         .name = "each", .every_ms = SECONDS(1), .spread = DEFINITION_SPREAD_ALL, .work = {"for=100"}};
-    story_define(sim->nodes[0], &each);
-    sim_run(sim, SECONDS(23) + 500); // between two due times: nothing is asked of the runner just then
+    scenario_define(sim->nodes[0], &each);
+    sim_run(sim, SECONDS(23) + 500); // between two due times, so that no START is in transit
     int64_t slept_ms = sim_node_wall_ms(node);
     sim_node_stop(node);
     sim_run(sim, SECONDS(30));
@@ -231,59 +233,59 @@ static void a_node_that_slept_starts_nothing_of_long_ago(void **state)
         const struct sim_start *start = &sim->check->starts[i];
         assert_false(start->node == 1 && start->due_ms > slept_ms + 1000 && start->due_ms < woke_ms - 5000);
     }
-    story_end(sim);
+    scenario_end(sim);
 }
 
 static void a_node_off_for_an_hour_does_not_run_what_others_ran(void **state)
 {
     (void)state;
-    struct sim *sim = story_begin(8, 3, "2026-09-22 10:00:00");
-    story_define(sim->nodes[0], &digest);
+    struct sim *sim = scenario_begin(8, 3, "2026-09-22 10:00:00");
+    scenario_define(sim->nodes[0], &digest);
     sim_run(sim, MINUTES(2));
-    struct sim_node *owner = story_owner(sim, "digest");
+    struct sim_node *owner = scenario_owner(sim, "digest");
     assert_non_null(owner);
     sim_node_power_cut(owner);
     sim_run(sim, HOURS(1));
     sim_node_switch_on(owner);
     sim_run(sim, MINUTES(5));
-    assert_int_equal(sim->check->double_count, 0);
+    assert_int_equal(sim->check->duplicate_count, 0);
     for (size_t i = 0; i < 3; i++)
-        story_count(sim->nodes[i], "digest", LEDGER_OK);
-    assert_true(story_outcomes_equal(sim, "digest"));
-    story_end(sim);
+        scenario_count(sim->nodes[i], "digest", LEDGER_OK);
+    assert_true(scenario_outcomes_equal(sim, "digest"));
+    scenario_end(sim);
 }
 
-// Its network process begins anew so fast that nobody misses it. The one before may have promised the job.
-static void whoever_owns_a_job_takes_it_anew_when_another_process_answers(void **state)
+// A network process restarts too fast to be declared dead. The previous process may have promised the job.
+static void owner_repeats_takeover_when_peer_restarts(void **state)
 {
     (void)state;
     for (uint64_t seed = 1; seed <= 12; seed++) {
-        struct sim *sim = story_begin(seed, 3, "2026-09-22 10:00:20");
-        story_define(sim->nodes[0], &digest);
+        struct sim *sim = scenario_begin(seed, 3, "2026-09-22 10:00:20");
+        scenario_define(sim->nodes[0], &digest);
         sim_run(sim, SECONDS(30));
-        struct sim_node *owner = story_owner(sim, "digest"), *other = story_other(sim, owner);
+        struct sim_node *owner = scenario_owner(sim, "digest"), *other = scenario_other(sim, owner);
         const struct job *job = jobs_find(&owner->core->jobs, "main/digest");
         uint64_t before = job->tenure.epoch.number;
         sim_node_kill_network(other);
         sim_run(sim, SECONDS(20));
-        assert_ptr_equal(story_owner(sim, "digest"), owner);
+        assert_ptr_equal(scenario_owner(sim, "digest"), owner);
         assert_true(job->tenure.epoch.number > before);
-        story_end(sim);
+        scenario_end(sim);
     }
 }
 
-// It is asked for the job right after it began anew: nobody has compared clocks with it yet.
-static void what_a_node_with_a_clock_ahead_has_just_begun_is_not_begun_again(void **state)
+// The takeover request arrives right after the node restarts, before any peer has compared clocks with it.
+static void run_started_by_fast_clock_is_not_repeated(void **state)
 {
     (void)state;
     for (uint64_t wait_ms = 0; wait_ms < 2000; wait_ms += 100) {
-        struct sim *sim = story_begin(1 + wait_ms, 3, "2026-09-22 10:00:20");
+        struct sim *sim = scenario_begin(1 + wait_ms, 3, "2026-09-22 10:00:20");
         for (size_t i = 0; i < 3; i++)
             sim->nodes[i]->wall_offset_ms = i == 1 ? 900 : -900;
-        story_define(sim->nodes[0], &tick);
+        scenario_define(sim->nodes[0], &tick);
         sim_run(sim, SECONDS(30));
         for (int time = 0; time < 10; time++) {
-            struct sim_node *owner = story_owner(sim, "tick");
+            struct sim_node *owner = scenario_owner(sim, "tick");
             size_t starts = owner->started_count;
             while (owner->started_count == starts)
                 sim_run(sim, 1);
@@ -291,82 +293,82 @@ static void what_a_node_with_a_clock_ahead_has_just_begun_is_not_begun_again(voi
             sim_node_kill_network(owner);
             sim_run(sim, SECONDS(15));
         }
-        assert_int_equal(sim->check->double_count, 0);
-        story_end(sim);
+        assert_int_equal(sim->check->duplicate_count, 0);
+        scenario_end(sim);
     }
 }
 
-static void cable_is_back(struct sim *sim, void *thing, uint64_t number)
+static void heal_network(struct sim *sim, void *thing, uint64_t number)
 {
     (void)thing;
     (void)number;
     sim_net_heal_all(sim);
 }
 
-static void what_was_changed_at_a_node_that_leaves_stays(void **state)
+static void change_made_on_leaving_node_survives(void **state)
 {
     (void)state;
     const struct control_request leave = {.kind = CONTROL_LEAVE};
     for (uint64_t seed = 1; seed <= 8; seed++) {
-        struct sim *sim = story_begin(seed, 3, "2026-09-22 10:00:20");
-        story_cut(sim, 1, 6);
-        story_define(sim->nodes[0], &digest);
-        sim_after(sim, seed * 400, cable_is_back, sim, 0);
-        sim_answer_free(sim_person_ask(sim, sim->nodes[0], &leave));
+        struct sim *sim = scenario_begin(seed, 3, "2026-09-22 10:00:20");
+        scenario_partition(sim, 1, 6);
+        scenario_define(sim->nodes[0], &digest);
+        sim_after(sim, seed * 400, heal_network, sim, 0);
+        sim_answer_free(sim_person_request(sim, sim->nodes[0], &leave));
         sim_run(sim, SECONDS(20));
         assert_false(sim_node_is_up(sim->nodes[0]));
         assert_non_null(jobs_find(&sim->nodes[1]->core->jobs, "main/digest"));
-        story_end(sim);
+        scenario_end(sim);
     }
 }
 
-static void a_lone_survivor_goes_on(void **state)
+static void last_node_keeps_running_jobs(void **state)
 {
     (void)state;
-    struct sim *sim = story_begin(9, 3, "2026-09-22 10:00:00");
-    story_define(sim->nodes[0], &digest);
+    struct sim *sim = scenario_begin(9, 3, "2026-09-22 10:00:00");
+    scenario_define(sim->nodes[0], &digest);
     sim_run(sim, MINUTES(2));
     sim_node_power_cut(sim->nodes[0]);
     sim_node_power_cut(sim->nodes[1]);
     sim_run(sim, MINUTES(10));
-    assert_ptr_equal(story_owner(sim, "digest"), sim->nodes[2]);
-    size_t starts = story_starts(sim, "digest");
-    sim_node_kill(sim->nodes[2]); // also when it boots alone
+    assert_ptr_equal(scenario_owner(sim, "digest"), sim->nodes[2]);
+    size_t starts = scenario_starts(sim, "digest");
+    sim_node_kill(sim->nodes[2]); // it also keeps running after a restart without peers
     sim_node_start(sim->nodes[2]);
     sim_run(sim, MINUTES(10));
-    assert_in_range(story_starts(sim, "digest"), starts + 19, starts + 21);
-    story_count(sim->nodes[2], "digest", LEDGER_OK);
-    story_end(sim);
+    assert_in_range(scenario_starts(sim, "digest"), starts + 19, starts + 21);
+    scenario_count(sim->nodes[2], "digest", LEDGER_OK);
+    scenario_end(sim);
 }
 
-static void a_full_disk_hands_over_and_runs_on_where_nobody_else_is(void **state)
+static void node_with_full_disk_runs_jobs_only_when_alone(void **state)
 {
     (void)state;
-    struct sim *sim = story_begin(15, 2, "2026-09-22 10:00:00");
-    story_define(sim->nodes[0], &digest);
+    struct sim *sim = scenario_begin(15, 2, "2026-09-22 10:00:00");
+    scenario_define(sim->nodes[0], &digest);
     sim_run(sim, MINUTES(2));
-    struct sim_node *full = story_owner(sim, "digest");
+    struct sim_node *full = scenario_owner(sim, "digest");
     assert_non_null(full);
-    struct sim_node *other = story_other(sim, full);
+    struct sim_node *other = scenario_other(sim, full);
     sim_disk_fill(&full->disk, true);
     sim_run(sim, MINUTES(4));
-    assert_ptr_equal(story_owner(sim, "digest"), other);
+    assert_ptr_equal(scenario_owner(sim, "digest"), other);
     size_t starts = (size_t)full->started_count;
     sim_run(sim, MINUTES(5));
     assert_int_equal(full->started_count, starts);
     sim_node_power_cut(other);
     sim_run(sim, MINUTES(5));
-    assert_ptr_equal(story_owner(sim, "digest"), full);
-    assert_true(full->started_count > starts + 2); // by the room of its ballast
+    assert_ptr_equal(scenario_owner(sim, "digest"), full);
+    assert_true(full->started_count > starts + 2); // these runs use the disk's reserve space
     sim_node_switch_on(other);
     sim_run(sim, MINUTES(5));
-    assert_ptr_equal(story_owner(sim, "digest"), other);
+    assert_ptr_equal(scenario_owner(sim, "digest"), other);
     sim_disk_fill(&full->disk, false);
     sim_run(sim, MINUTES(5));
-    assert_ptr_equal(story_owner(sim, "digest"), full);
-    story_count(full, "digest", LEDGER_OK);
-    assert_int_equal(sim->check->double_count, 0);
-    story_end(sim);
+    assert_ptr_equal(scenario_owner(sim, "digest"), full);
+    scenario_count(full, "digest", LEDGER_OK);
+    assert_int_equal(sim->check->duplicate_count, 0);
+    scenario_end(sim);
 }
 
 int main(void)
@@ -374,20 +376,20 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(three_nodes_find_each_other),
         cmocka_unit_test(twenty_nodes_find_each_other),
-        cmocka_unit_test(one_of_three_runs_it_and_all_know),
+        cmocka_unit_test(one_of_three_nodes_runs_job_and_all_report_it),
         cmocka_unit_test(a_lossy_network_changes_nothing),
-        cmocka_unit_test(each_node_runs_a_job_for_all),
+        cmocka_unit_test(per_node_job_runs_on_every_node),
         cmocka_unit_test(a_successor_starts_within_seconds_of_a_death),
         cmocka_unit_test(a_returning_node_gets_its_job_back),
-        cmocka_unit_test(planned_moves_miss_nothing_and_double_nothing),
-        cmocka_unit_test(a_stopped_node_takes_its_jobs_anew_before_it_starts_anything),
-        cmocka_unit_test(a_node_that_slept_starts_nothing_of_long_ago),
+        cmocka_unit_test(planned_moves_cause_no_misses_or_duplicates),
+        cmocka_unit_test(stopped_node_repeats_takeover_before_starting),
+        cmocka_unit_test(node_starts_no_stale_claims_after_sleep),
         cmocka_unit_test(a_node_off_for_an_hour_does_not_run_what_others_ran),
-        cmocka_unit_test(whoever_owns_a_job_takes_it_anew_when_another_process_answers),
-        cmocka_unit_test(what_a_node_with_a_clock_ahead_has_just_begun_is_not_begun_again),
-        cmocka_unit_test(what_was_changed_at_a_node_that_leaves_stays),
-        cmocka_unit_test(a_lone_survivor_goes_on),
-        cmocka_unit_test(a_full_disk_hands_over_and_runs_on_where_nobody_else_is),
+        cmocka_unit_test(owner_repeats_takeover_when_peer_restarts),
+        cmocka_unit_test(run_started_by_fast_clock_is_not_repeated),
+        cmocka_unit_test(change_made_on_leaving_node_survives),
+        cmocka_unit_test(last_node_keeps_running_jobs),
+        cmocka_unit_test(node_with_full_disk_runs_jobs_only_when_alone),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

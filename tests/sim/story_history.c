@@ -1,11 +1,11 @@
-// What was dropped from history does not come back to life, and what cannot be kept is not counted on.
+// story_history.c - pruned history causes no reruns, and a replica with a failed disk is not relied on.
 #include "tests/sim/story.h"
 #include "node/core/state.h"
 #include "node/io/store/retain.h"
 
 #include <stdio.h>
 
-// The simulator's disk drops nothing by itself: this is what the store does when the core asks for it.
+// Prunes history as the real store does. The simulated disk never prunes on its own.
 static void drop_history(struct sim_node *node, const char *job, uint32_t keep_runs)
 {
     struct retain_task task;
@@ -16,17 +16,17 @@ static void drop_history(struct sim_node *node, const char *job, uint32_t keep_r
         assert_int_equal(retain_step(&node->disk.database, &task), 0);
 }
 
-// The owner loses power during a run, and another node runs it again, well. When the first comes back, the
-// others have forgotten all that; it knows of a run that was lost.
-static void what_ended_well_hours_ago_is_not_run_again(void **state)
+// The owner loses power during a run, and another node reruns it successfully. By the time the first node
+// returns and finds its lost run, the others have pruned that history.
+static void pruned_success_is_not_run_again(void **state)
 {
     (void)state;
-    struct sim *sim = story_begin(5, 3, "2026-09-22 10:00:00");
+    struct sim *sim = scenario_begin(5, 3, "2026-09-22 10:00:00");
     const struct sim_job job = {
         .name = "beat", .every_ms = HOURS(1), .anchor_ms = 1000, .work = {"for=5000"}};
-    story_define(sim->nodes[0], &job);
-    story_until(sim, "2026-09-22 11:00:03");
-    struct sim_node *owner = story_owner(sim, "beat");
+    scenario_define(sim->nodes[0], &job);
+    scenario_until(sim, "2026-09-22 11:00:03");
+    struct sim_node *owner = scenario_owner(sim, "beat");
     sim_node_power_cut(owner);
     for (int hour = 0; hour < 5; hour++) {
         sim_run(sim, HOURS(1));
@@ -37,36 +37,36 @@ static void what_ended_well_hours_ago_is_not_run_again(void **state)
     sim_run(sim, MINUTES(5));
     for (size_t i = 0; i < sim->check->start_count; i++)
         assert_true(sim->check->starts[i].started_wall_ms - sim->check->starts[i].due_ms < 60 * 1000);
-    story_end(sim);
+    scenario_end(sim);
 }
 
-static void a_keeper_whose_disk_failed_gathers_no_receipts(void **state)
+static void replica_with_failed_disk_accumulates_no_receipts(void **state)
 {
     (void)state;
-    struct sim *sim = story_begin(3, 3, "2026-09-22 10:00:00");
+    struct sim *sim = scenario_begin(3, 3, "2026-09-22 10:00:00");
     const struct sim_job job = {.name = "beat", .every_ms = SECONDS(5), .anchor_ms = 1000, .work = {"for=1"}};
-    story_define(sim->nodes[0], &job);
+    scenario_define(sim->nodes[0], &job);
     sim_run(sim, MINUTES(1));
     sim_disk_break(&sim->nodes[2]->disk);
     sim_run(sim, MINUTES(5));
     assert_in_range(sim->nodes[2]->core->ledger.replication.receipt_count, 0, 10);
-    story_end(sim);
+    scenario_end(sim);
 }
 
-// Each record that it owes an answer for was told again every three seconds: ever more of them.
-static void who_can_keep_nothing_is_not_told_everything_again_and_again(void **state)
+// Regression: every unacknowledged record was resent every three seconds, so traffic kept growing.
+static void resends_to_failed_replica_are_bounded(void **state)
 {
     (void)state;
     const struct sim_job job = {.name = "beat", .every_ms = SECONDS(5), .anchor_ms = 1000, .work = {"for=1"}};
     for (int is_full = 0; is_full < 2; is_full++) {
-        struct sim *sim = story_begin(3, 3, "2026-09-22 10:00:00");
-        story_define(sim->nodes[0], &job);
+        struct sim *sim = scenario_begin(3, 3, "2026-09-22 10:00:00");
+        scenario_define(sim->nodes[0], &job);
         sim_run(sim, MINUTES(1));
         uint64_t start = sim->net->stream_bytes;
         sim_run(sim, MINUTES(5));
         uint64_t before = sim->net->stream_bytes - start;
         struct sim_disk *disk = &sim->nodes[2]->disk;
-        disk->ballast_bytes = 0;
+        disk->reserve_bytes = 0;
         if (is_full)
             sim_disk_fill(disk, true);
         else
@@ -77,16 +77,16 @@ static void who_can_keep_nothing_is_not_told_everything_again_and_again(void **s
         print_message("in 5 minutes: %llu bytes, then %llu\n", (unsigned long long)before,
                       (unsigned long long)(sim->net->stream_bytes - start));
         assert_in_range(sim->net->stream_bytes - start, 0, 10 * before);
-        story_end(sim);
+        scenario_end(sim);
     }
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(what_ended_well_hours_ago_is_not_run_again),
-        cmocka_unit_test(a_keeper_whose_disk_failed_gathers_no_receipts),
-        cmocka_unit_test(who_can_keep_nothing_is_not_told_everything_again_and_again),
+        cmocka_unit_test(pruned_success_is_not_run_again),
+        cmocka_unit_test(replica_with_failed_disk_accumulates_no_receipts),
+        cmocka_unit_test(resends_to_failed_replica_are_bounded),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,5 +1,4 @@
-// story_hostile.c - strangers who take up room, and members with a valid key that say what no honest node
-// would.
+// story_hostile.c - connection floods by unauthenticated hosts, and protocol abuse by nodes with valid keys.
 #include "tests/sim/sim_hostile.h"
 #include "tests/sim/story.h"
 
@@ -17,7 +16,7 @@
 
 #include <string.h>
 
-enum { KNOCK_EACH_MS = 20 };
+enum { CONNECT_EACH_MS = 20 };
 
 static size_t count_detours(const struct sim_node *node)
 {
@@ -36,49 +35,51 @@ static struct buffer detour_to(const struct core *to, const struct node_id *from
     return body;
 }
 
-static void who_is_here_goes_no_way_round(void **state)
+static void directly_linked_peer_cannot_use_relay(void **state)
 {
     (void)state;
-    struct sim *sim = story_begin(1, 2, "2026-09-22 10:00:00");
-    struct core *liar = sim->nodes[0]->core, *victim = sim->nodes[1]->core;
+    struct sim *sim = scenario_begin(1, 2, "2026-09-22 10:00:00");
+    struct core *attacker = sim->nodes[0]->core, *victim = sim->nodes[1]->core;
     struct stream call;
-    struct stream_options options = {.initiator = true, .purpose = STREAM_PEER, .fleet = liar->self.fleet};
-    memcpy(options.identity.b, liar->self.datagram_secret, sizeof options.identity.b);
+    struct stream_options options = {
+        .initiator = true, .purpose = STREAM_PEER, .fleet = attacker->self.fleet};
+    memcpy(options.identity.b, attacker->self.datagram_secret, sizeof options.identity.b);
     memset(options.one_time.b, 7, sizeof options.one_time.b);
     stream_init(&call, &options);
-    struct buffer body = detour_to(victim, &liar->self.id, buffer_view(stream_output(&call)));
+    struct buffer body = detour_to(victim, &attacker->self.id, buffer_view(stream_output(&call)));
     uint64_t rejected = victim->self.rejected;
-    assert_true(links_send(&liar->net, &victim->self.id, MESSAGE_DETOUR, buffer_view(&body)));
+    assert_true(links_send(&attacker->net, &victim->self.id, MESSAGE_DETOUR, buffer_view(&body)));
     sim_run(sim, SECONDS(3));
     assert_int_equal(count_detours(sim->nodes[1]), 0);
     assert_true(victim->self.rejected > rejected);
     stream_deinit(&call);
     buffer_deinit(&body);
-    story_end(sim);
+    scenario_end(sim);
 }
 
-static void a_detour_carries_no_detours(void **state)
+static void relayed_links_cannot_be_nested(void **state)
 {
     (void)state;
-    struct sim *sim = story_begin(2, 3, "2026-09-22 10:00:00");
-    struct core *liar = sim->nodes[0]->core, *victim = sim->nodes[1]->core;
+    struct sim *sim = scenario_begin(2, 3, "2026-09-22 10:00:00");
+    struct core *attacker = sim->nodes[0]->core, *victim = sim->nodes[1]->core;
     const struct link shape = {
         .node = victim->self.id, .far = victim->self.id, .via = sim->nodes[2]->core->self.id};
-    uint64_t id = links_detour(&liar->net, &shape)->id;
+    uint64_t id = links_detour(&attacker->net, &shape)->id;
     sim_run(sim, SECONDS(2));
-    struct link *link = links_find(&liar->net, id);
+    struct link *link = links_find(&attacker->net, id);
     assert_true(link && link->is_open);
     assert_int_equal(count_detours(sim->nodes[1]), 1);
     struct buffer body = detour_to(victim, &(struct node_id){{9}}, bytes_of_text("whatever"));
     assert_int_equal(stream_send(&link->stream, MESSAGE_DETOUR, buffer_view(&body)), 0);
-    links_write(&liar->net, link);
+    links_write(&attacker->net, link);
     sim_run(sim, SECONDS(2));
-    assert_int_equal(count_detours(sim->nodes[1]), 0); // neither the second nor, after this, the first
+    // Both the nested and the outer relayed link are closed
+    assert_int_equal(count_detours(sim->nodes[1]), 0);
     buffer_deinit(&body);
-    story_end(sim);
+    scenario_end(sim);
 }
 
-static size_t count_unproved(const struct sim_node *node)
+static size_t count_unverified(const struct sim_node *node)
 {
     size_t count = 0;
     for (size_t i = 0; i < node->core->net.links.count; i++)
@@ -86,46 +87,46 @@ static size_t count_unproved(const struct sim_node *node)
     return count;
 }
 
-static void callers_who_say_nothing_are_few(void **state)
+static void idle_unauthenticated_connections_are_limited(void **state)
 {
     (void)state;
-    struct sim *sim = story_begin(3, 2, "2026-09-22 10:00:00");
+    struct sim *sim = scenario_begin(3, 2, "2026-09-22 10:00:00");
     for (int i = 0; i < 100; i++)
-        sim_hostile_knock(sim->nodes[1], 1);
+        sim_hostile_connect(sim->nodes[1], 1);
     sim_run(sim, 10);
-    assert_int_equal(count_unproved(sim->nodes[1]), CONNECTION_LIMIT_UNPROVED_OF_SOURCE);
+    assert_int_equal(count_unverified(sim->nodes[1]), CONNECTION_LIMIT_UNPROVED_OF_SOURCE);
     for (uint8_t i = 0; i < 200; i++)
-        sim_hostile_knock(sim->nodes[1], i);
+        sim_hostile_connect(sim->nodes[1], i);
     sim_run(sim, 10);
-    assert_int_equal(count_unproved(sim->nodes[1]), CONNECTION_LIMIT_UNPROVED);
+    assert_int_equal(count_unverified(sim->nodes[1]), CONNECTION_LIMIT_UNPROVED);
     sim_run(sim, 2 * LIMIT_HANDSHAKE_MS);
-    assert_int_equal(count_unproved(sim->nodes[1]), 0);
-    story_end(sim);
+    assert_int_equal(count_unverified(sim->nodes[1]), 0);
+    scenario_end(sim);
 }
 
-// More callers than there is room for, at every moment, also from where a member is.
-static void strangers_prevent_no_take_over(void **state)
+// Unauthenticated connections exceed the limit throughout, some of them from a member's address.
+static void connection_flood_does_not_prevent_takeover(void **state)
 {
     (void)state;
-    struct sim *sim = story_begin(4, 3, "2026-09-22 10:00:00");
+    struct sim *sim = scenario_begin(4, 3, "2026-09-22 10:00:00");
     const struct sim_job tick = {.name = "tick", .every_ms = SECONDS(1), .work = {"for=100"}};
-    story_define(sim->nodes[0], &tick);
+    scenario_define(sim->nodes[0], &tick);
     sim_run(sim, SECONDS(10));
-    struct sim_node *owner = story_owner(sim, "tick");
+    struct sim_node *owner = scenario_owner(sim, "tick");
     assert_non_null(owner);
     sim_node_power_cut(owner);
     struct sim_node *successor = NULL;
-    for (uint64_t ms = 0; ms < SECONDS(15) && (!successor || successor == owner); ms += KNOCK_EACH_MS) {
+    for (uint64_t ms = 0; ms < SECONDS(15) && (!successor || successor == owner); ms += CONNECT_EACH_MS) {
         for (size_t i = 0; i < 4 * sim->node_count; i++)
-            sim_hostile_knock(sim->nodes[i / 4], (uint8_t)(i % 4));
-        sim_run(sim, KNOCK_EACH_MS);
-        successor = story_owner(sim, "tick");
+            sim_hostile_connect(sim->nodes[i / 4], (uint8_t)(i % 4));
+        sim_run(sim, CONNECT_EACH_MS);
+        successor = scenario_owner(sim, "tick");
     }
     assert_true(successor && successor != owner);
-    story_end(sim);
+    scenario_end(sim);
 }
 
-// Its keys record says that the victim's datagram key is its own.
+// Builds a keys record in which the thief claims the victim's datagram key.
 static struct buffer steal_key(const struct sim *sim, size_t thief, size_t victim)
 {
     const struct sim_identity *identities = sim->fleet->identities;
@@ -143,9 +144,9 @@ static struct buffer steal_key(const struct sim *sim, size_t thief, size_t victi
     return message;
 }
 
-static void expect_theft_is_in_vain(size_t thief, size_t victim)
+static void assert_theft_fails(size_t thief, size_t victim)
 {
-    struct sim *sim = story_begin(5, 3, "2026-09-22 10:00:00");
+    struct sim *sim = scenario_begin(5, 3, "2026-09-22 10:00:00");
     const struct sim_job tick = {.name = "tick", .every_ms = SECONDS(1), .work = {"for=100"}};
     struct buffer message = steal_key(sim, thief, victim);
     const struct node_id *other = &sim->nodes[3 - thief - victim]->identity->id;
@@ -155,24 +156,25 @@ static void expect_theft_is_in_vain(size_t thief, size_t victim)
     sim_node_kill(sim->nodes[victim]);
     sim_node_start(sim->nodes[victim]);
     sim_run(sim, SECONDS(20));
-    story_define(sim->nodes[victim], &tick);
+    scenario_define(sim->nodes[victim], &tick);
     sim_run(sim, SECONDS(30));
-    assert_true(story_starts(sim, "tick") > 20); // who owns it must hear the victim: all are asked
+    // The takeover needs a reply from every node, including the victim
+    assert_true(scenario_starts(sim, "tick") > 20);
     buffer_deinit(&message);
-    story_end(sim);
+    scenario_end(sim);
 }
 
-static void who_names_anothers_datagram_key_harms_nobody(void **state)
+static void claiming_a_peers_datagram_key_has_no_effect(void **state)
 {
     (void)state;
-    expect_theft_is_in_vain(0, 1); // one of the two has the lower id
-    expect_theft_is_in_vain(1, 0);
+    assert_theft_fails(0, 1); // covers both orders of the two node ids
+    assert_theft_fails(1, 0);
 }
 
-static void a_packet_held_back_over_a_suspend_opens_no_more(void **state)
+static void packet_delayed_across_suspend_is_rejected(void **state)
 {
     (void)state;
-    struct sim *sim = story_begin(1, 2, "2026-09-22 10:00:00");
+    struct sim *sim = scenario_begin(1, 2, "2026-09-22 10:00:00");
     struct sim_node *sleeper = sim->nodes[0];
     struct peers *sender = &sim->nodes[1]->core->net.peers;
     struct datagram_peer *peer = &peers_find(sender, &sleeper->identity->id)->datagram;
@@ -181,7 +183,7 @@ static void a_packet_held_back_over_a_suspend_opens_no_more(void **state)
     const struct datagram_nonce nonce = {0};
     for (size_t i = 0; i < COUNT_OF(packets); i++)
         assert_int_equal(datagram_seal(&sender->local, peer, bytes_of_text("old"), &packets[i]), 0);
-    for (size_t i = 0; i < COUNT_OF(packets); i++) { // one before it sleeps, one after
+    for (size_t i = 0; i < COUNT_OF(packets); i++) { // one packet is delivered before the sleep and one after
         int outcome = datagram_receive(&sleeper->core->net.peers.local, buffer_view(&packets[i]), &nonce,
                                        &opened, &received);
         assert_int_equal(outcome == 0, i == 0);
@@ -193,7 +195,7 @@ static void a_packet_held_back_over_a_suspend_opens_no_more(void **state)
         buffer_deinit(&packets[i]);
     }
     buffer_deinit(&opened);
-    story_end(sim);
+    scenario_end(sim);
 }
 
 static uint64_t bytes_sent_unclassified(const struct core *core)
@@ -206,7 +208,7 @@ static void an_unknown_message_type_gets_one_reply_and_the_link_stays_open(void 
     (void)state;
     static const uint8_t unknown_types[] = {0, MESSAGE_TYPE_COUNT, UINT8_MAX};
     const size_t reply_size = 9; // the type and the first 8 bytes
-    struct sim *sim = story_begin(6, 2, "2026-09-22 10:00:00");
+    struct sim *sim = scenario_begin(6, 2, "2026-09-22 10:00:00");
     struct core *sender = sim->nodes[0]->core, *receiver = sim->nodes[1]->core;
     const uint64_t rejected = sender->self.rejected + receiver->self.rejected;
     for (size_t i = 0; i < COUNT_OF(unknown_types); i++) {
@@ -217,25 +219,25 @@ static void an_unknown_message_type_gets_one_reply_and_the_link_stays_open(void 
         const uint64_t link_id = links_find_node(&sender->net, &receiver->self.id)->id;
         sim_run(sim, SECONDS(5));
         assert_int_equal(bytes_sent_unclassified(receiver), replied + reply_size);
-        assert_int_equal(bytes_sent_unclassified(sender), sent); // the reply is not answered
+        assert_int_equal(bytes_sent_unclassified(sender), sent); // the reply does not trigger another reply
         const struct link *link = links_find(&sender->net, link_id);
         assert_true(link && link->is_open);
     }
     assert_int_equal(sender->self.meter.received_bytes[meter_class_of(MESSAGE_UNSUPPORTED)],
                      COUNT_OF(unknown_types) * reply_size);
     assert_int_equal(sender->self.rejected + receiver->self.rejected, rejected);
-    story_end(sim);
+    scenario_end(sim);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(who_is_here_goes_no_way_round),
-        cmocka_unit_test(a_detour_carries_no_detours),
-        cmocka_unit_test(callers_who_say_nothing_are_few),
-        cmocka_unit_test(strangers_prevent_no_take_over),
-        cmocka_unit_test(who_names_anothers_datagram_key_harms_nobody),
-        cmocka_unit_test(a_packet_held_back_over_a_suspend_opens_no_more),
+        cmocka_unit_test(directly_linked_peer_cannot_use_relay),
+        cmocka_unit_test(relayed_links_cannot_be_nested),
+        cmocka_unit_test(idle_unauthenticated_connections_are_limited),
+        cmocka_unit_test(connection_flood_does_not_prevent_takeover),
+        cmocka_unit_test(claiming_a_peers_datagram_key_has_no_effect),
+        cmocka_unit_test(packet_delayed_across_suspend_is_rejected),
         cmocka_unit_test(an_unknown_message_type_gets_one_reply_and_the_link_stays_open),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

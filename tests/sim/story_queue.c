@@ -1,4 +1,4 @@
-// story_queue.c - more is due than there is room for: runs wait, are frozen, and meet misfortune meanwhile.
+// story_queue.c - the run queue under overload: runs wait or are frozen, and faults occur in the meantime.
 #include "proto/reason.h"
 #include "tests/sim/story.h"
 
@@ -10,10 +10,10 @@
 
 static const struct resources_item one_slot[] = {{RESOURCES_SLOTS, 1}, {"gpu", 1}};
 
-// Each has one slot; the last also has a gpu.
+// Starts nodes with one slot each. The last node also has a gpu.
 static struct sim *begin(size_t node_count, const char *discipline)
 {
-    struct sim *sim = sim_new(9, node_count, story_time("2026-09-22 10:00:00"));
+    struct sim *sim = sim_new(9, node_count, scenario_time("2026-09-22 10:00:00"));
     for (size_t i = 0; i < node_count; i++) {
         sim->nodes[i]->capacity = (struct resources){one_slot, i + 1 == node_count ? 2 : 1};
         sim->nodes[i]->discipline = discipline;
@@ -23,47 +23,48 @@ static struct sim *begin(size_t node_count, const char *discipline)
     return sim;
 }
 
-// Due once, in so many seconds.
+// Defines a job that is due once, in `in_s` seconds.
 static void define(struct sim *sim, uint64_t in_s, struct sim_job job)
 {
     job.at_ms = (sim_wall_ms(sim) + 500) / 1000 * 1000 + (int64_t)SECONDS(in_s);
-    story_define(sim->nodes[0], &job);
+    scenario_define(sim->nodes[0], &job);
 }
 
-struct told {
-    struct control_turn turn;
+struct report {
+    struct control_queue_entry turn;
     struct control_run run;
-    char text[256]; // behind whom; the reason
+    char text[256]; // the job that blocks the run, or the run's reason
     char discipline[DISCIPLINE_TEXT_ROOM];
     size_t count;
 };
 
-static void note(const struct control_reply *reply, void *context)
+static void collect_reply(const struct control_reply *reply, void *context)
 {
-    struct told *told = context;
+    struct report *report = context;
     if (reply->kind == CONTROL_REPLY_QUEUE) {
-        snprintf(told->discipline, sizeof told->discipline, "%s", reply->is.queue.discipline);
+        snprintf(report->discipline, sizeof report->discipline, "%s", reply->is.queue.discipline);
     } else if (reply->kind == CONTROL_REPLY_STATUS) {
         for (size_t i = 0; i < reply->is.status.problem_count; i++)
             if (reason_code(reply->is.status.problems[i]) == REASON_FINDING_LONG_WAIT)
-                reason_copy(told->text, sizeof told->text, reason_text(reply->is.status.problems[i]).text);
-    } else if (reply->kind == CONTROL_REPLY_TURN && !told->count++) {
-        told->turn = reply->is.turn;
-        snprintf(told->text, sizeof told->text, "%s", reply->is.turn.behind);
-    } else if (reply->kind == CONTROL_REPLY_RUN && !told->count++) {
-        told->run = reply->is.run;
-        reason_copy(told->text, sizeof told->text, reason_text(reply->is.run.reason).text);
+                reason_copy(report->text, sizeof report->text,
+                            reason_text(reply->is.status.problems[i]).text);
+    } else if (reply->kind == CONTROL_REPLY_TURN && !report->count++) {
+        report->turn = reply->is.turn;
+        snprintf(report->text, sizeof report->text, "%s", reply->is.turn.behind);
+    } else if (reply->kind == CONTROL_REPLY_RUN && !report->count++) {
+        report->run = reply->is.run;
+        reason_copy(report->text, sizeof report->text, reason_text(reply->is.run.reason).text);
     }
 }
 
-static struct told ask(struct sim_node *node, enum control_request_kind kind, const char *job)
+static struct report query(struct sim_node *node, enum control_request_kind kind, const char *job)
 {
-    struct told told = {0};
-    story_ask(node, &(struct control_request){.kind = kind, .job = job}, note, &told);
-    return told;
+    struct report report = {0};
+    scenario_request(node, &(struct control_request){.kind = kind, .job = job}, collect_reply, &report);
+    return report;
 }
 
-static void who_waits_is_told_until_when_and_afterwards_behind_whom(void **state)
+static void queued_run_reports_expected_start_and_blocker(void **state)
 {
     (void)state;
     struct sim *sim = begin(2, NULL);
@@ -72,39 +73,40 @@ static void who_waits_is_told_until_when_and_afterwards_behind_whom(void **state
                .name = "backup", .node = "n2", .priority = 80, .length_ms = 40000, .work = {"for=42000"}});
     define(sim, 6, (struct sim_job){.name = "report", .node = "n2", .length_ms = 3000, .work = {"for=3000"}});
     sim_run(sim, SECONDS(20));
-    const struct told waiting = ask(sim->nodes[0], CONTROL_QUEUE, "main/report"); // which asks the other
+    // This node forwards the query to the other
+    const struct report waiting = query(sim->nodes[0], CONTROL_QUEUE, "main/report");
     const struct sim_start *first = sim_check_last_start(sim, "backup");
     assert_int_equal(waiting.turn.state, CONTROL_WAITING);
     assert_string_equal(waiting.text, "main/backup");
     assert_in_range(waiting.turn.start_ms - first->started_wall_ms, 39990, 40010);
     assert_int_equal(waiting.turn.end_ms - waiting.turn.start_ms, 3000);
     sim_run(sim, SECONDS(40));
-    const struct told ended = ask(sim->nodes[0], CONTROL_RUNS, "main/report");
+    const struct report ended = query(sim->nodes[0], CONTROL_RUNS, "main/report");
     assert_string_equal(ended.text, "waited 41s behind backup, priority 80");
     assert_memory_equal(&ended.run.run, &waiting.turn.run, sizeof ended.run.run);
     assert_in_range(ended.run.started_ms - ended.run.usage.predicted_start_ms, 1990, 2020);
-    story_end(sim);
+    scenario_end(sim);
 }
 
-static void lengths_are_learnt_and_outlive_a_restart(void **state)
+static void durations_are_learned_and_survive_restart(void **state)
 {
     (void)state;
     struct sim *sim = begin(1, "sjf");
-    story_define(sim->nodes[0],
-                 &(struct sim_job){.name = "a-long", .every_ms = MINUTES(1), .work = {"for=9000"}});
-    story_define(sim->nodes[0],
-                 &(struct sim_job){.name = "b-short", .every_ms = MINUTES(1), .work = {"for=2000"}});
-    story_until(sim, "2026-09-22 10:01:30");
+    scenario_define(sim->nodes[0],
+                    &(struct sim_job){.name = "a-long", .every_ms = MINUTES(1), .work = {"for=9000"}});
+    scenario_define(sim->nodes[0],
+                    &(struct sim_job){.name = "b-short", .every_ms = MINUTES(1), .work = {"for=2000"}});
+    scenario_until(sim, "2026-09-22 10:01:30");
     sim_node_kill_network(sim->nodes[0]);
-    story_until(sim, "2026-09-22 10:02:01");
-    const struct told told = ask(sim->nodes[0], CONTROL_QUEUE, "main/a-long");
-    assert_int_equal(told.turn.state, CONTROL_WAITING);
-    assert_int_equal(told.turn.length_from, CONTROL_LENGTH_LEARNT);
-    assert_in_range(told.turn.length_ms, 9000, 9010);
-    story_end(sim);
+    scenario_until(sim, "2026-09-22 10:02:01");
+    const struct report report = query(sim->nodes[0], CONTROL_QUEUE, "main/a-long");
+    assert_int_equal(report.turn.state, CONTROL_WAITING);
+    assert_int_equal(report.turn.length_from, CONTROL_LENGTH_LEARNT);
+    assert_in_range(report.turn.length_ms, 9000, 9010);
+    scenario_end(sim);
 }
 
-// A long run is frozen for a short one, which has 20 s to go.
+// Sets up a long run that is frozen for a short one, which has 20 s left.
 static struct sim *begin_frozen(void)
 {
     struct sim *sim = begin(1, "srtf");
@@ -113,7 +115,7 @@ static struct sim *begin_frozen(void)
         (struct sim_job){.name = "long", .length_ms = 60000, .time_limit_ms = 70000, .work = {"for=60000"}});
     define(sim, 8, (struct sim_job){.name = "short", .length_ms = 25000, .work = {"for=25000"}});
     sim_run(sim, SECONDS(13));
-    assert_int_equal(ask(sim->nodes[0], CONTROL_QUEUE, "main/long").turn.state, CONTROL_FROZEN);
+    assert_int_equal(query(sim->nodes[0], CONTROL_QUEUE, "main/long").turn.state, CONTROL_FROZEN);
     return sim;
 }
 
@@ -121,43 +123,43 @@ static void assert_ends(struct sim *sim, enum ledger_status status)
 {
     sim_run(sim, MINUTES(3));
     const struct queue *queue = &sim->nodes[0]->core->jobs.queue;
-    assert_int_equal(ask(sim->nodes[0], CONTROL_RUNS, "main/long").run.status, status);
+    assert_int_equal(query(sim->nodes[0], CONTROL_RUNS, "main/long").run.status, status);
     assert_int_equal(sim_runner_live_count(&sim->nodes[0]->runner), 0);
     assert_int_equal(queue->running_count + queue->frozen_count + queue->waiting_count, 0);
 }
 
-static void frozen_time_is_told_and_is_no_run_time(void **state)
+static void frozen_time_is_reported_and_is_not_run_time(void **state)
 {
     (void)state;
     struct sim *sim = begin_frozen();
     assert_ends(sim, LEDGER_OK);
-    assert_string_equal(ask(sim->nodes[0], CONTROL_RUNS, "main/long").text, "frozen for 25s");
+    assert_string_equal(query(sim->nodes[0], CONTROL_RUNS, "main/long").text, "frozen for 25s");
     assert_in_range(jobs_find(&sim->nodes[0]->core->jobs, "main/long")->outcomes.estimate.mean_ms, 59990,
                     60010);
-    story_end(sim);
+    scenario_end(sim);
 }
 
 static void a_frozen_run_is_cancelled_at_once(void **state)
 {
     (void)state;
     struct sim *sim = begin_frozen();
-    story_cancel(sim->nodes[0], "long");
+    scenario_cancel(sim->nodes[0], "long");
     sim_run(sim, SECONDS(1));
     assert_int_equal(sim_runner_live_count(&sim->nodes[0]->runner), 1);
     assert_ends(sim, LEDGER_CANCELLED);
-    story_end(sim);
+    scenario_end(sim);
 }
 
-static void a_frozen_run_of_a_deleted_job_goes_on_to_its_end(void **state)
+static void frozen_run_of_deleted_job_finishes(void **state)
 {
     (void)state;
     struct sim *sim = begin_frozen();
-    story_delete(sim->nodes[0], "long");
+    scenario_delete(sim->nodes[0], "long");
     assert_ends(sim, LEDGER_OK);
-    story_end(sim);
+    scenario_end(sim);
 }
 
-static void a_frozen_run_goes_on_after_a_sleep(void **state)
+static void frozen_run_continues_after_sleep(void **state)
 {
     (void)state;
     struct sim *sim = begin_frozen();
@@ -165,21 +167,21 @@ static void a_frozen_run_goes_on_after_a_sleep(void **state)
     sim_run(sim, MINUTES(10));
     sim_node_wake(sim->nodes[0]);
     assert_ends(sim, LEDGER_OK);
-    assert_int_equal(story_starts(sim, "long"), 1);
-    story_end(sim);
+    assert_int_equal(scenario_starts(sim, "long"), 1);
+    scenario_end(sim);
 }
 
-static void a_new_network_process_freezes_what_is_too_much(void **state)
+static void new_network_process_freezes_excess_runs(void **state)
 {
     (void)state;
     struct sim *sim = begin_frozen();
     sim_node_kill_network(sim->nodes[0]);
     sim_run(sim, SECONDS(2));
-    assert_int_equal(ask(sim->nodes[0], CONTROL_QUEUE, "main/long").turn.state, CONTROL_FROZEN);
-    assert_int_equal(ask(sim->nodes[0], CONTROL_QUEUE, "main/short").turn.state, CONTROL_RUNNING);
+    assert_int_equal(query(sim->nodes[0], CONTROL_QUEUE, "main/long").turn.state, CONTROL_FROZEN);
+    assert_int_equal(query(sim->nodes[0], CONTROL_QUEUE, "main/short").turn.state, CONTROL_RUNNING);
     assert_ends(sim, LEDGER_OK);
-    assert_int_equal(story_starts(sim, "long"), 1);
-    story_end(sim);
+    assert_int_equal(scenario_starts(sim, "long"), 1);
+    scenario_end(sim);
 }
 
 static void a_frozen_run_dies_with_its_runner_and_is_repeated(void **state)
@@ -189,28 +191,28 @@ static void a_frozen_run_dies_with_its_runner_and_is_repeated(void **state)
     sim_node_kill(sim->nodes[0]);
     sim_node_start(sim->nodes[0]);
     assert_ends(sim, LEDGER_OK);
-    assert_int_equal(story_starts(sim, "long"), 2);
-    story_end(sim);
+    assert_int_equal(scenario_starts(sim, "long"), 2);
+    scenario_end(sim);
 }
 
-static void shorter_runs_keep_nothing_frozen_for_ever(void **state)
+static void short_runs_do_not_starve_frozen_run(void **state)
 {
     (void)state;
     struct sim *sim = begin(1, "srtf");
     define(sim, 1, (struct sim_job){.name = "long", .length_ms = MINUTES(20), .work = {"for=1200000"}});
-    story_define(sim->nodes[0], &(struct sim_job){.name = "short",
-                                                  .every_ms = MINUTES(1),
-                                                  .length_ms = 61000,
-                                                  .busy = DEFINITION_BUSY_ALLOW,
-                                                  .work = {"for=61000"}});
+    scenario_define(sim->nodes[0], &(struct sim_job){.name = "short",
+                                                     .every_ms = MINUTES(1),
+                                                     .length_ms = 61000,
+                                                     .busy = DEFINITION_BUSY_ALLOW,
+                                                     .work = {"for=61000"}});
     sim_run(sim, MINUTES(55));
-    assert_int_equal(ask(sim->nodes[0], CONTROL_QUEUE, "main/long").turn.state, CONTROL_FROZEN);
+    assert_int_equal(query(sim->nodes[0], CONTROL_QUEUE, "main/long").turn.state, CONTROL_FROZEN);
     sim_run(sim, MINUTES(30));
-    assert_int_equal(ask(sim->nodes[0], CONTROL_RUNS, "main/long").run.status, LEDGER_OK);
-    story_end(sim);
+    assert_int_equal(query(sim->nodes[0], CONTROL_RUNS, "main/long").run.status, LEDGER_OK);
+    scenario_end(sim);
 }
 
-static void who_waits_beyond_its_limit_is_missed_and_who_has_none_runs_hours_late(void **state)
+static void run_is_missed_at_wait_limit_or_waits_hours_without_one(void **state)
 {
     (void)state;
     struct sim *sim = begin(1, NULL);
@@ -218,33 +220,33 @@ static void who_waits_beyond_its_limit_is_missed_and_who_has_none_runs_hours_lat
     define(sim, 3, (struct sim_job){.name = "eager", .wait_limit_ms = MINUTES(5)});
     define(sim, 3, (struct sim_job){.name = "patient"});
     sim_run(sim, MINUTES(6));
-    const struct told told = ask(sim->nodes[0], CONTROL_RUNS, "main/eager");
-    assert_int_equal(told.run.status, LEDGER_MISSED);
-    assert_string_equal(told.text, "wait limit: waited 5m in the queue");
-    assert_string_equal(ask(sim->nodes[0], CONTROL_STATUS, "").text, "");
+    const struct report report = query(sim->nodes[0], CONTROL_RUNS, "main/eager");
+    assert_int_equal(report.run.status, LEDGER_MISSED);
+    assert_string_equal(report.text, "wait limit: waited 5m in the queue");
+    assert_string_equal(query(sim->nodes[0], CONTROL_STATUS, "").text, "");
     sim_run(sim, HOURS(1));
-    assert_non_null(strstr(ask(sim->nodes[0], CONTROL_STATUS, "").text, "job patient has been queued"));
+    assert_non_null(strstr(query(sim->nodes[0], CONTROL_STATUS, "").text, "job patient has been queued"));
     sim_run(sim, HOURS(1));
-    story_all(sim->nodes[0], "patient", LEDGER_OK);
-    story_end(sim);
+    scenario_all(sim->nodes[0], "patient", LEDGER_OK);
+    scenario_end(sim);
 }
 
-static void an_order_waits_no_longer_than_it_said(void **state)
+static void manual_run_expires_in_queue(void **state)
 {
     (void)state;
     struct sim *sim = begin(1, NULL);
     define(sim, 1, (struct sim_job){.name = "hog", .work = {"for=3600000"}});
     define(sim, 86400, (struct sim_job){.name = "wanted"});
     sim_run(sim, SECONDS(5));
-    story_run_now(sim->nodes[0], "wanted");
+    scenario_run_now(sim->nodes[0], "wanted");
     sim_run(sim, HOURS(2));
-    assert_int_equal(story_starts(sim, "wanted"), 0);
-    assert_string_equal(ask(sim->nodes[0], CONTROL_RUNS, "main/wanted").text,
+    assert_int_equal(scenario_starts(sim, "wanted"), 0);
+    assert_string_equal(query(sim->nodes[0], CONTROL_RUNS, "main/wanted").text,
                         "still queued when the run request expired (`--within`)");
-    story_end(sim);
+    scenario_end(sim);
 }
 
-static void what_waits_can_be_paused_cancelled_and_deleted(void **state)
+static void queued_run_can_be_paused_cancelled_and_deleted(void **state)
 {
     (void)state;
     struct sim *sim = begin(1, NULL);
@@ -253,20 +255,20 @@ static void what_waits_can_be_paused_cancelled_and_deleted(void **state)
     define(sim, 3, (struct sim_job){.name = "cancelled"});
     define(sim, 3, (struct sim_job){.name = "deleted"});
     sim_run(sim, SECONDS(10));
-    assert_int_equal(ask(sim->nodes[0], CONTROL_QUEUE, "").count, 4);
-    story_pause(sim->nodes[0], "paused");
-    story_cancel(sim->nodes[0], "cancelled");
-    story_delete(sim->nodes[0], "deleted");
+    assert_int_equal(query(sim->nodes[0], CONTROL_QUEUE, "").count, 4);
+    scenario_pause(sim->nodes[0], "paused");
+    scenario_cancel(sim->nodes[0], "cancelled");
+    scenario_delete(sim->nodes[0], "deleted");
     sim_run(sim, SECONDS(2));
-    assert_int_equal(ask(sim->nodes[0], CONTROL_QUEUE, "").count, 1);
+    assert_int_equal(query(sim->nodes[0], CONTROL_QUEUE, "").count, 1);
     sim_run(sim, MINUTES(1));
     assert_int_equal(sim->check->start_count, 1);
-    story_all(sim->nodes[0], "paused", LEDGER_SKIPPED);
-    story_all(sim->nodes[0], "cancelled", LEDGER_CANCELLED);
-    story_end(sim);
+    scenario_all(sim->nodes[0], "paused", LEDGER_SKIPPED);
+    scenario_all(sim->nodes[0], "cancelled", LEDGER_CANCELLED);
+    scenario_end(sim);
 }
 
-static void an_edit_of_its_priority_counts_for_what_waits(void **state)
+static void priority_edit_applies_to_queued_run(void **state)
 {
     (void)state;
     struct sim *sim = begin(1, NULL);
@@ -276,14 +278,14 @@ static void an_edit_of_its_priority_counts_for_what_waits(void **state)
     sim_run(sim, SECONDS(10));
     struct sim_job late = sim_jobs_find(sim, "late")->job;
     late.priority = 90;
-    story_define(sim->nodes[0], &late);
+    scenario_define(sim->nodes[0], &late);
     sim_run(sim, MINUTES(1));
     assert_true(sim_check_last_start(sim, "late")->started_ms <
                 sim_check_last_start(sim, "early")->started_ms);
-    story_end(sim);
+    scenario_end(sim);
 }
 
-// It waits for longer than any due time is caught up.
+// Sets up a run that waits in the queue for longer than the catch-up window.
 static struct sim *begin_long_wait(void)
 {
     struct sim *sim = begin(1, NULL);
@@ -293,20 +295,20 @@ static struct sim *begin_long_wait(void)
     return sim;
 }
 
-static void an_edit_costs_what_waits_nothing(void **state)
+static void queued_run_survives_edit(void **state)
 {
     (void)state;
     struct sim *sim = begin_long_wait();
     struct sim_job late = sim_jobs_find(sim, "late")->job;
     late.priority = 90;
-    story_define(sim->nodes[0], &late);
+    scenario_define(sim->nodes[0], &late);
     sim_run(sim, MINUTES(10));
-    story_all(sim->nodes[0], "late", LEDGER_OK);
-    story_end(sim);
+    scenario_all(sim->nodes[0], "late", LEDGER_OK);
+    scenario_end(sim);
 }
 
-// So it is whenever a node comes back into view.
-static void to_take_its_job_anew_costs_what_waits_nothing(void **state)
+// The same repeated takeover happens whenever a node comes back online.
+static void queued_run_survives_repeated_takeover(void **state)
 {
     (void)state;
     struct sim *sim = begin_long_wait();
@@ -314,35 +316,35 @@ static void to_take_its_job_anew_costs_what_waits_nothing(void **state)
     sim_run(sim, SECONDS(3));
     sim_node_continue(sim->nodes[0]);
     sim_run(sim, MINUTES(10));
-    story_all(sim->nodes[0], "late", LEDGER_OK);
-    story_end(sim);
+    scenario_all(sim->nodes[0], "late", LEDGER_OK);
+    scenario_end(sim);
 }
 
-static void what_waits_on_a_node_that_dies_runs_on_another(void **state)
+static void run_queued_on_dead_node_runs_elsewhere(void **state)
 {
     (void)state;
     struct sim *sim = begin(2, NULL);
     define(sim, 15, (struct sim_job){.name = "report"});
     sim_run(sim, SECONDS(5));
-    struct sim_node *owner = story_owner(sim, "report"), *other = story_other(sim, owner);
+    struct sim_node *owner = scenario_owner(sim, "report"), *other = scenario_other(sim, owner);
     define(sim, 2, (struct sim_job){.name = "hog", .node = owner->identity->name, .work = {"for=600000"}});
     define(sim, 2, (struct sim_job){.name = "hog-2", .node = other->identity->name, .work = {"for=30000"}});
     sim_run(sim, SECONDS(20));
-    assert_int_equal(story_starts(sim, "report"), 0);
+    assert_int_equal(scenario_starts(sim, "report"), 0);
     sim_node_power_cut(owner);
     sim_run(sim, MINUTES(1));
-    assert_int_equal(story_starts(sim, "report"), 1);
+    assert_int_equal(scenario_starts(sim, "report"), 1);
     assert_int_equal(sim_check_last_start(sim, "report")->node, other->index);
-    story_end(sim);
+    scenario_end(sim);
 }
 
-static void a_demand_goes_where_it_fits_and_says_so_when_nothing_does(void **state)
+static void job_runs_where_demand_fits_or_reports_no_fit(void **state)
 {
     (void)state;
     static const char *const names[] = {"a", "b", "c", "d"};
     struct sim *sim = begin(3, NULL);
     for (size_t i = 0; i < COUNT_OF(names); i++)
-        story_define(
+        scenario_define(
             sim->nodes[0],
             &(struct sim_job){.name = names[i], .every_ms = MINUTES(1), .demand = {&one_slot[1], 1}});
     sim_run(sim, MINUTES(2));
@@ -353,8 +355,8 @@ static void a_demand_goes_where_it_fits_and_says_so_when_nothing_does(void **sta
     sim_node_kill(sim->nodes[2]);
     sim_node_start(sim->nodes[2]);
     sim_run(sim, MINUTES(2));
-    assert_non_null(strstr(reason_text(jobs_complaint(&sim->nodes[0]->core->jobs,
-                                                      jobs_find(&sim->nodes[0]->core->jobs, "main/a")))
+    assert_non_null(strstr(reason_text(jobs_diagnostic(&sim->nodes[0]->core->jobs,
+                                                       jobs_find(&sim->nodes[0]->core->jobs, "main/a")))
                                .text,
                            "n3 has less than gpu=1"));
     sim->nodes[0]->capacity.count = 2;
@@ -362,61 +364,61 @@ static void a_demand_goes_where_it_fits_and_says_so_when_nothing_does(void **sta
     sim_node_start(sim->nodes[0]);
     sim_run(sim, MINUTES(2));
     assert_int_equal(sim_check_last_start(sim, "a")->node, 0);
-    story_end(sim);
+    scenario_end(sim);
 }
 
-static void so_many_runs_of_a_job_go_on_at_once_as_it_allows(void **state)
+static void job_runs_in_parallel_up_to_its_limit(void **state)
 {
     (void)state;
-    struct sim *sim = story_begin(9, 1, "2026-09-22 10:00:00");
-    story_define(
+    struct sim *sim = scenario_begin(9, 1, "2026-09-22 10:00:00");
+    scenario_define(
         sim->nodes[0],
         &(struct sim_job){.name = "wide", .every_ms = SECONDS(10), .max_parallel = 3, .work = {"for=55000"}});
-    story_until(sim, "2026-09-22 10:01:01");
+    scenario_until(sim, "2026-09-22 10:01:01");
     assert_int_equal(sim_runner_live_count(&sim->nodes[0]->runner), 3);
-    assert_int_equal(story_starts(sim, "wide"), 3);
-    story_until(sim, "2026-09-22 10:01:11");
-    assert_int_equal(story_starts(sim, "wide"), 4);
-    story_end(sim);
+    assert_int_equal(scenario_starts(sim, "wide"), 3);
+    scenario_until(sim, "2026-09-22 10:01:11");
+    assert_int_equal(scenario_starts(sim, "wide"), 4);
+    scenario_end(sim);
 }
 
-static void what_replaces_takes_the_place_of_what_waits(void **state)
+static void replace_policy_replaces_queued_run(void **state)
 {
     (void)state;
     struct sim *sim = begin(1, NULL);
     define(sim, 1, (struct sim_job){.name = "hog", .work = {"for=60000"}});
-    story_define(sim->nodes[0], &(struct sim_job){.name = "fresh",
-                                                  .every_ms = SECONDS(10),
-                                                  .busy = DEFINITION_BUSY_REPLACE,
-                                                  .work = {"for=1000"}});
-    story_until(sim, "2026-09-22 10:01:19");
-    assert_int_equal(story_starts(sim, "fresh"), 1);
-    assert_int_equal(sim_check_last_start(sim, "fresh")->due_ms, story_time("2026-09-22 10:01:10"));
-    story_end(sim);
+    scenario_define(sim->nodes[0], &(struct sim_job){.name = "fresh",
+                                                     .every_ms = SECONDS(10),
+                                                     .busy = DEFINITION_BUSY_REPLACE,
+                                                     .work = {"for=1000"}});
+    scenario_until(sim, "2026-09-22 10:01:19");
+    assert_int_equal(scenario_starts(sim, "fresh"), 1);
+    assert_int_equal(sim_check_last_start(sim, "fresh")->due_ms, scenario_time("2026-09-22 10:01:10"));
+    scenario_end(sim);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(who_waits_is_told_until_when_and_afterwards_behind_whom),
-        cmocka_unit_test(lengths_are_learnt_and_outlive_a_restart),
-        cmocka_unit_test(frozen_time_is_told_and_is_no_run_time),
+        cmocka_unit_test(queued_run_reports_expected_start_and_blocker),
+        cmocka_unit_test(durations_are_learned_and_survive_restart),
+        cmocka_unit_test(frozen_time_is_reported_and_is_not_run_time),
         cmocka_unit_test(a_frozen_run_is_cancelled_at_once),
-        cmocka_unit_test(a_frozen_run_of_a_deleted_job_goes_on_to_its_end),
-        cmocka_unit_test(a_frozen_run_goes_on_after_a_sleep),
-        cmocka_unit_test(a_new_network_process_freezes_what_is_too_much),
+        cmocka_unit_test(frozen_run_of_deleted_job_finishes),
+        cmocka_unit_test(frozen_run_continues_after_sleep),
+        cmocka_unit_test(new_network_process_freezes_excess_runs),
         cmocka_unit_test(a_frozen_run_dies_with_its_runner_and_is_repeated),
-        cmocka_unit_test(shorter_runs_keep_nothing_frozen_for_ever),
-        cmocka_unit_test(who_waits_beyond_its_limit_is_missed_and_who_has_none_runs_hours_late),
-        cmocka_unit_test(an_order_waits_no_longer_than_it_said),
-        cmocka_unit_test(what_waits_can_be_paused_cancelled_and_deleted),
-        cmocka_unit_test(an_edit_of_its_priority_counts_for_what_waits),
-        cmocka_unit_test(an_edit_costs_what_waits_nothing),
-        cmocka_unit_test(to_take_its_job_anew_costs_what_waits_nothing),
-        cmocka_unit_test(what_waits_on_a_node_that_dies_runs_on_another),
-        cmocka_unit_test(a_demand_goes_where_it_fits_and_says_so_when_nothing_does),
-        cmocka_unit_test(so_many_runs_of_a_job_go_on_at_once_as_it_allows),
-        cmocka_unit_test(what_replaces_takes_the_place_of_what_waits),
+        cmocka_unit_test(short_runs_do_not_starve_frozen_run),
+        cmocka_unit_test(run_is_missed_at_wait_limit_or_waits_hours_without_one),
+        cmocka_unit_test(manual_run_expires_in_queue),
+        cmocka_unit_test(queued_run_can_be_paused_cancelled_and_deleted),
+        cmocka_unit_test(priority_edit_applies_to_queued_run),
+        cmocka_unit_test(queued_run_survives_edit),
+        cmocka_unit_test(queued_run_survives_repeated_takeover),
+        cmocka_unit_test(run_queued_on_dead_node_runs_elsewhere),
+        cmocka_unit_test(job_runs_where_demand_fits_or_reports_no_fit),
+        cmocka_unit_test(job_runs_in_parallel_up_to_its_limit),
+        cmocka_unit_test(replace_policy_replaces_queued_run),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -44,15 +44,15 @@ static void add_meter(const struct control_reply *reply, void *context)
 static struct meter scrape(struct sim_node *node)
 {
     struct meter sum = {0};
-    story_ask(node, &(struct control_request){.kind = CONTROL_METRICS, .job = "", .run = ""}, add_meter,
-              &sum);
+    scenario_request(node, &(struct control_request){.kind = CONTROL_METRICS, .job = "", .run = ""},
+                     add_meter, &sum);
     return sum;
 }
 
 static void drain(struct sim_node *node, bool undo)
 {
     const struct control_request request = {.kind = CONTROL_DRAIN, .now = !undo, .undo = undo};
-    sim_answer_free(sim_person_ask(node->sim, node, &request));
+    sim_answer_free(sim_person_request(node->sim, node, &request));
 }
 
 static void note_problem(const struct control_reply *reply, void *context)
@@ -72,7 +72,7 @@ struct report {
 static struct report run_all_jobs(bool is_scrambled)
 {
     struct report report = {0};
-    struct sim *sim = story_begin(7, 1, "2026-09-22 09:58:00");
+    struct sim *sim = scenario_begin(7, 1, "2026-09-22 09:58:00");
     struct sim_node *node = sim->nodes[0];
 #ifdef KATYDID_TESTING
     reason_scramble(is_scrambled);
@@ -80,30 +80,30 @@ static struct report run_all_jobs(bool is_scrambled)
     assert_false(is_scrambled);
 #endif
     for (size_t i = 0; i < COUNT_OF(JOBS); i++)
-        story_define(node, &JOBS[i]);
-    story_until(sim, "2026-09-22 09:59:10");
+        scenario_define(node, &JOBS[i]);
+    scenario_until(sim, "2026-09-22 09:59:10");
     sim_node_power_cut(node);
     sim_run(sim, SECONDS(75));
     sim_node_switch_on(node);
     sim_run(sim, SECONDS(15));
-    (void)story_pause(node, "paused");
+    (void)scenario_pause(node, "paused");
     sim_run(sim, MINUTES(3));
-    story_cancel(node, "long");
-    story_until(sim, "2026-09-22 10:04:29");
-    story_delete(node, "busy"); // after its next run was claimed
+    scenario_cancel(node, "long");
+    scenario_until(sim, "2026-09-22 10:04:29");
+    scenario_delete(node, "busy"); // after its next run was claimed
     sim_run(sim, SECONDS(10));
     drain(node, false);
     sim_run(sim, MINUTES(2));
     drain(node, true);
     sim_run(sim, MINUTES(1));
     report.meter = scrape(node);
-    story_ask(node, &(struct control_request){.kind = CONTROL_JOBS, .job = "main/breaker", .run = ""},
-              note_problem, &report.breaker);
+    scenario_request(node, &(struct control_request){.kind = CONTROL_JOBS, .job = "main/breaker", .run = ""},
+                     note_problem, &report.breaker);
     report.breaker_text = reason_text(report.breaker.packed);
     assert_int_equal(reason_code(report.breaker.packed), REASON_SELF_PAUSED);
-    assert_int_equal(story_starts(sim, "breaker"), 2);
+    assert_int_equal(scenario_starts(sim, "breaker"), 2);
     report.start_count = sim->check->start_count;
-    story_end(sim);
+    scenario_end(sim);
     return report;
 }
 
@@ -153,29 +153,29 @@ static void count_skipped(const struct control_reply *reply, void *context)
 static void a_pause_during_a_drain_is_recorded_for_its_own_due_times_only(void **state)
 {
     (void)state;
-    struct sim *sim = story_begin(8, 1, "2026-09-22 10:00:00");
+    struct sim *sim = scenario_begin(8, 1, "2026-09-22 10:00:00");
     struct sim_node *node = sim->nodes[0];
     struct skipped skipped = {0};
-    story_define(node,
-                 &(struct sim_job){.name = "each", .every_ms = SECONDS(10), .spread = DEFINITION_SPREAD_ALL});
-    story_until(sim, "2026-09-22 10:01:05");
+    scenario_define(
+        node, &(struct sim_job){.name = "each", .every_ms = SECONDS(10), .spread = DEFINITION_SPREAD_ALL});
+    scenario_until(sim, "2026-09-22 10:01:05");
     drain(node, false);
-    story_until(sim, "2026-09-22 10:02:05");
-    (void)story_pause(node, "each");
-    story_until(sim, "2026-09-22 10:02:35");
-    story_resume(node, "each");
-    story_until(sim, "2026-09-22 10:05:05");
+    scenario_until(sim, "2026-09-22 10:02:05");
+    (void)scenario_pause(node, "each");
+    scenario_until(sim, "2026-09-22 10:02:35");
+    scenario_resume(node, "each");
+    scenario_until(sim, "2026-09-22 10:05:05");
     drain(node, true);
     sim_run(sim, SECONDS(20));
-    story_ask(node,
-              &(struct control_request){.kind = CONTROL_RUNS, .job = "main/each", .run = "", .limit = 100},
-              count_skipped, &skipped);
+    scenario_request(
+        node, &(struct control_request){.kind = CONTROL_RUNS, .job = "main/each", .run = "", .limit = 100},
+        count_skipped, &skipped);
     assert_int_equal(skipped.paused_count, 3);
     assert_int_equal(skipped.drained_count, 6 + 15);
     const struct meter meter = scrape(node);
     assert_int_equal(meter.outcomes[meter_reason_index(LEDGER_SKIPPED, "paused")], 3);
     assert_int_equal(meter.outcomes[meter_reason_index(LEDGER_SKIPPED, "drained")], 6 + 15);
-    story_end(sim);
+    scenario_end(sim);
 }
 
 int main(void)

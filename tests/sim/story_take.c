@@ -1,4 +1,4 @@
-// story_take.c - what it costs in messages and bytes when a node with a thousand jobs goes and comes back.
+// story_take.c - takeovers: their cost in messages and bytes with a thousand jobs, and their races.
 #include "tests/sim/story.h"
 
 #include <stdio.h>
@@ -14,7 +14,7 @@ static struct traffic traffic_of(const struct sim *sim)
     return (struct traffic){sim->net->stream_count, sim->net->stream_bytes};
 }
 
-// What goes over streams in so many seconds, beyond what goes in usual ones.
+// Runs the simulation for `for_ms` and returns the stream traffic in excess of the usual amount.
 static struct traffic measure(struct sim *sim, uint64_t for_ms, struct traffic usual)
 {
     struct traffic before = traffic_of(sim);
@@ -34,7 +34,7 @@ static void define_jobs(struct sim *sim, uint64_t every_ms, char names[JOBS][16]
                                     .every_ms = every_ms,
                                     .anchor_ms = (int64_t)(i * 977 % every_ms),
                                     .work = {"for=2000"}};
-        story_define(sim->nodes[i % 3], &job);
+        scenario_define(sim->nodes[i % 3], &job);
     }
 }
 
@@ -42,12 +42,12 @@ static bool all_owned(struct sim *sim, void *context)
 {
     const char(*names)[16] = context;
     for (size_t i = 0; i < JOBS; i++)
-        if (story_owner_count(sim, names[i]) != 1)
+        if (scenario_owner_count(sim, names[i]) != 1)
             return false;
     return true;
 }
 
-static void say(const char *what, struct traffic traffic)
+static void print_traffic(const char *what, struct traffic traffic)
 {
     print_message("%s: %llu messages, %llu kB\n", what, (unsigned long long)traffic.messages,
                   (unsigned long long)traffic.bytes / 1000);
@@ -57,14 +57,14 @@ struct cost {
     struct traffic usual, death, away, back;
 };
 
-// n2 loses power for so long and comes back; each phase is measured over a minute.
+// Powers n2 off for `away_ms` and on again, measuring the traffic of each phase over one minute.
 static struct cost cost_of_a_death(uint64_t every_ms, uint64_t away_ms)
 {
     enum { PHASE_MS = 60 * 1000 };
     static char names[JOBS][16];
     struct cost cost = {0};
     const struct traffic nothing = {0};
-    struct sim *sim = story_begin(1, 3, "2026-09-22 10:00:00");
+    struct sim *sim = scenario_begin(1, 3, "2026-09-22 10:00:00");
     define_jobs(sim, every_ms, names);
     sim_run(sim, MINUTES(2));
     assert_true(all_owned(sim, names));
@@ -76,11 +76,11 @@ static struct cost cost_of_a_death(uint64_t every_ms, uint64_t away_ms)
     sim_node_switch_on(sim->nodes[1]);
     cost.back = measure(sim, PHASE_MS, cost.usual);
     assert_true(all_owned(sim, names));
-    assert_int_equal(sim->check->double_count, 0);
-    story_end(sim);
-    say("a usual minute", cost.usual);
-    say("the minute of a death, beyond that", cost.death);
-    say("the minute of its return, beyond that", cost.back);
+    assert_int_equal(sim->check->duplicate_count, 0);
+    scenario_end(sim);
+    print_traffic("a normal minute", cost.usual);
+    print_traffic("extra in the minute after a death", cost.death);
+    print_traffic("extra in the minute after the return", cost.back);
     return cost;
 }
 
@@ -103,60 +103,61 @@ static void a_thousand_busy_jobs_move_in_few_messages(void **state)
     assert_true(cost.back.bytes < 10 * cost.usual.bytes);
 }
 
-// Claims of many jobs are signed as one record. Who takes one of the jobs and has not got the record must be
-// given it, wherever in the record its job stands.
-static void a_record_about_many_jobs_is_handed_over_for_each(void **state)
+// One signed record holds the claims of many jobs. A node that takes over any one of those jobs must receive
+// the record, wherever in it that job appears.
+static void batched_claims_are_sent_for_each_job(void **state)
 {
     enum { TOGETHER = 30 };
     char names[TOGETHER][16];
     (void)state;
-    struct sim *sim = story_begin(2, 3, "2026-09-22 10:00:00");
+    struct sim *sim = scenario_begin(2, 3, "2026-09-22 10:00:00");
     for (size_t i = 0; i < TOGETHER; i++) {
         snprintf(names[i], sizeof names[i], "job-%zu", i);
         const struct sim_job job = {.name = names[i], .every_ms = SECONDS(60), .work = {"for=20000"}};
-        story_define(sim->nodes[0], &job);
+        scenario_define(sim->nodes[0], &job);
     }
-    story_until(sim, "2026-09-22 10:02:57");
-    story_cut(sim, 1, 2); // n1 claims, n2 does not hear of it
-    story_until(sim, "2026-09-22 10:02:59");
+    scenario_until(sim, "2026-09-22 10:02:57");
+    scenario_partition(sim, 1, 2); // n2 does not receive n1's claims
+    scenario_until(sim, "2026-09-22 10:02:59");
     sim_node_power_cut(sim->nodes[0]);
     sim_net_heal_all(sim);
-    story_until(sim, "2026-09-22 10:05:30");
+    scenario_until(sim, "2026-09-22 10:05:30");
     for (size_t i = 0; i < TOGETHER; i++)
         for (size_t node = 1; node < 3; node++)
-            story_all(sim->nodes[node], names[i], LEDGER_OK);
-    story_end(sim);
+            scenario_all(sim->nodes[node], names[i], LEDGER_OK);
+    scenario_end(sim);
 }
 
-// Its agent was killed, and is there again at the very moment when the other counts it as dead: both ask for
-// the job, and one gets it.
-static void who_returns_as_it_is_counted_dead_doubles_nothing(void **state)
+// A killed agent returns just as its peer declares it dead. Both try to take the job over, and only one may
+// win.
+static void node_returning_as_declared_dead_causes_no_duplicate(void **state)
 {
     (void)state;
     const struct sim_job job = {.name = "job", .every_ms = SECONDS(1), .work = {"for=200"}};
     for (uint64_t away_ms = 2000; away_ms < 3200; away_ms += 10) {
-        struct sim *sim = story_begin(away_ms, 2, "2026-09-22 10:00:00");
-        story_define(sim->nodes[0], &job);
+        struct sim *sim = scenario_begin(away_ms, 2, "2026-09-22 10:00:00");
+        scenario_define(sim->nodes[0], &job);
         sim_run(sim, SECONDS(12));
-        struct sim_node *owner = story_owner(sim, "job");
+        struct sim_node *owner = scenario_owner(sim, "job");
         sim_node_kill(owner);
         sim_run(sim, away_ms);
         sim_node_start(owner);
         sim_run(sim, SECONDS(3));
-        assert_int_equal(sim->check->double_count, 0);
-        story_end(sim);
+        assert_int_equal(sim->check->duplicate_count, 0);
+        scenario_end(sim);
     }
 }
 
-// It had sent a START when it fell asleep, and told who took the job that this runs; its runner never began.
-static void what_was_told_to_run_and_never_began_is_not_waited_for(void **state)
+// The old owner sent a START just before sleeping and reported the run as live, but its runner never started
+// it.
+static void reported_run_that_never_started_blocks_nothing(void **state)
 {
     (void)state;
     const struct sim_job job = {
         .name = "job", .every_ms = SECONDS(1), .busy = DEFINITION_BUSY_ALLOW, .work = {"for=300"}};
     for (uint64_t seed = 1; seed <= 30; seed++) {
-        struct sim *sim = story_begin(seed, 2, "2026-09-22 10:00:00");
-        story_define(sim->nodes[0], &job);
+        struct sim *sim = scenario_begin(seed, 2, "2026-09-22 10:00:00");
+        scenario_define(sim->nodes[0], &job);
         sim_run(sim, SECONDS(15));
         sim->net->loss = 150;
         for (int i = 0; i < 30; i++) {
@@ -168,84 +169,86 @@ static void what_was_told_to_run_and_never_began_is_not_waited_for(void **state)
         }
         sim->net->loss = 0;
         sim_run(sim, MINUTES(1));
-        assert_true(story_count(sim->nodes[0], "job", LEDGER_OPEN) <= 1); // the present one
-        story_end(sim);
+        // Only the current due time may be open
+        assert_true(scenario_count(sim->nodes[0], "job", LEDGER_OPEN) <= 1);
+        scenario_end(sim);
     }
 }
 
-// Its network process begins anew while the job runs, and nobody has compared its clock with that of the new
-// process when somebody else takes the job.
-static void what_ran_by_a_clock_that_is_ahead_does_not_run_again(void **state)
+// The owner's network process restarts during a run, and another node takes over before comparing clocks with
+// it.
+static void run_by_fast_clock_is_not_repeated(void **state)
 {
     const struct sim_job job = {.name = "job", .every_ms = SECONDS(30), .work = {"for=600"}};
     const struct control_request drain = {.kind = CONTROL_DRAIN, .now = true};
     (void)state;
     for (uint64_t wait_ms = 0; wait_ms < 600; wait_ms += 50) {
-        struct sim *sim = story_begin(21 + wait_ms, 4, "2026-09-22 10:00:00");
-        story_define(sim->nodes[0], &job);
+        struct sim *sim = scenario_begin(21 + wait_ms, 4, "2026-09-22 10:00:00");
+        scenario_define(sim->nodes[0], &job);
         sim_run(sim, SECONDS(10));
-        struct sim_node *owner = story_owner(sim, "job");
+        struct sim_node *owner = scenario_owner(sim, "job");
         sim_node_step_clock(owner, SECONDS(8));
         sim_run(sim, MINUTES(1));
-        assert_ptr_equal(story_owner(sim, "job"), owner);
+        assert_ptr_equal(scenario_owner(sim, "job"), owner);
         size_t starts = owner->started_count;
         while (owner->started_count == starts)
             sim_run(sim, 10);
         sim_run(sim, wait_ms);
-        sim_answer_free(sim_person_ask(sim, owner, &drain));
+        sim_answer_free(sim_person_request(sim, owner, &drain));
         sim_node_kill_network(owner);
         sim_run(sim, SECONDS(15));
-        assert_int_equal(sim->check->double_count, 0);
-        story_end(sim);
+        assert_int_equal(sim->check->duplicate_count, 0);
+        scenario_end(sim);
     }
 }
 
-// The longest time for which one of the jobs, having had an owner, has none.
+// Returns the longest time for which any of the jobs was without an owner after first having one.
 static uint64_t longest_without_owner_ms(struct sim *sim, const char *const *names, size_t count)
 {
     uint64_t owned_ms[8] = {0}, longest_ms = 0;
     assert_true(count <= COUNT_OF(owned_ms));
     for (uint64_t until_ms = sim->now_ms + SECONDS(12); sim->now_ms < until_ms; sim_run(sim, 50))
         for (size_t i = 0; i < count; i++)
-            if (story_owner_count(sim, names[i]))
+            if (scenario_owner_count(sim, names[i]))
                 owned_ms[i] = sim->now_ms;
             else if (owned_ms[i])
                 longest_ms = MAX_OF(longest_ms, sim->now_ms - owned_ms[i]);
     return longest_ms;
 }
 
-// To a node that has just started nobody is a newcomer: the other is named at once. But that one waits.
-static void who_has_just_started_keeps_its_jobs_until_a_newcomer_takes_them(void **state)
+// A node that has just started ranks a new peer as owner at once, while that peer still waits before taking
+// over.
+static void just_started_node_keeps_jobs_until_new_peer_takes_over(void **state)
 {
     (void)state;
     static const char *const names[] = {"a", "b", "c", "d", "e", "f"};
     for (uint64_t later_ms = 100; later_ms <= 6000; later_ms += 300) {
-        struct sim *sim = sim_new(later_ms, 2, story_time("2026-09-22 10:00:00"));
+        struct sim *sim = sim_new(later_ms, 2, scenario_time("2026-09-22 10:00:00"));
         sim_fleet_make_late(sim->fleet, 1);
         sim_node_switch_on(sim->nodes[0]);
         sim_run(sim, SECONDS(2));
         for (size_t i = 0; i < COUNT_OF(names); i++)
-            story_define(sim->nodes[0], &(struct sim_job){.name = names[i], .every_ms = SECONDS(2)});
+            scenario_define(sim->nodes[0], &(struct sim_job){.name = names[i], .every_ms = SECONDS(2)});
         sim_run(sim, later_ms);
-        story_admit(sim->nodes[0], 1);
+        scenario_admit(sim->nodes[0], 1);
         sim_node_switch_on(sim->nodes[1]);
         assert_in_range(longest_without_owner_ms(sim, names, COUNT_OF(names)), 0, 500);
         for (size_t i = 0; i < COUNT_OF(names); i++)
-            assert_int_equal(story_count(sim->nodes[0], names[i], LEDGER_MISSED), 0);
-        story_end(sim);
+            assert_int_equal(scenario_count(sim->nodes[0], names[i], LEDGER_MISSED), 0);
+        scenario_end(sim);
     }
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(who_returns_as_it_is_counted_dead_doubles_nothing),
-        cmocka_unit_test(who_has_just_started_keeps_its_jobs_until_a_newcomer_takes_them),
-        cmocka_unit_test(what_was_told_to_run_and_never_began_is_not_waited_for),
-        cmocka_unit_test(a_record_about_many_jobs_is_handed_over_for_each),
+        cmocka_unit_test(node_returning_as_declared_dead_causes_no_duplicate),
+        cmocka_unit_test(just_started_node_keeps_jobs_until_new_peer_takes_over),
+        cmocka_unit_test(reported_run_that_never_started_blocks_nothing),
+        cmocka_unit_test(batched_claims_are_sent_for_each_job),
         cmocka_unit_test(a_thousand_quiet_jobs_move_in_few_messages),
         cmocka_unit_test(a_thousand_busy_jobs_move_in_few_messages),
-        cmocka_unit_test(what_ran_by_a_clock_that_is_ahead_does_not_run_again),
+        cmocka_unit_test(run_by_fast_clock_is_not_repeated),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

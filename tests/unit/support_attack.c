@@ -23,7 +23,7 @@ void support_attack_denied(struct support_runner *runner, const struct frame_sta
     assert_int_equal(frame->kind, FRAME_DENIED);
     assert_int_equal(frame->rule, rule);
     assert_non_null(strstr(reason_text(frame->reason).text, words));
-    assert_false(support_runner_came(runner, BIT(FRAME_STARTED) | BIT(FRAME_ENDED)));
+    assert_false(support_runner_saw(runner, BIT(FRAME_STARTED) | BIT(FRAME_ENDED)));
 }
 
 void support_attack_started(struct support_runner *runner, const struct frame_start *start)

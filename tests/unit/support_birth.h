@@ -1,4 +1,4 @@
-// support_birth.h - the records of a fleet of one node, as `init` would leave them in its store.
+// support_birth.h - builds the records that `init` stores for a new single-node fleet.
 #ifndef TESTS_UNIT_SUPPORT_BIRTH_H
 #define TESTS_UNIT_SUPPORT_BIRTH_H
 
@@ -8,16 +8,16 @@
 struct support_birth {
     struct support_trust trust;
     struct agent_keys keys;
-    struct envelope_signer node; // signs for `keys`
+    struct envelope_signer node; // signer made from `keys`
     struct envelope_signer alice;
     struct birth_records records;
 };
 
-// Genesis, Alice, the node's record and its keys.
+// Creates the genesis record, Alice's operator entry, the node record and the node's keys record.
 void support_birth_init(struct support_birth *newborn);
 void support_birth_deinit(struct support_birth *newborn);
 
-// An alive record of the node, saying it is reached at `address`.
+// Adds an alive record that advertises `address` for the node.
 void support_birth_add_alive(struct support_birth *newborn, const char *address);
 void support_birth_add_definition(struct support_birth *newborn, const char *name);
 void support_birth_save(const struct support_birth *newborn, const char *directory);

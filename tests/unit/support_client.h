@@ -1,4 +1,5 @@
-// support_client.h - a person at the node of a support_room.h: asks for something, and reads what comes.
+// support_client.h - a fake CLI client that sends requests to a support_room.h fixture and collects the
+// replies.
 #ifndef TESTS_UNIT_SUPPORT_CLIENT_H
 #define TESTS_UNIT_SUPPORT_CLIENT_H
 
@@ -8,22 +9,23 @@ struct event_row;
 struct node_id;
 struct support_room;
 
-enum { SUPPORT_CLIENT = 7, SUPPORT_HEARD_MAX = 64 };
+enum { SUPPORT_CLIENT = 7, SUPPORT_REPLIES_MAX = 64 };
 
-struct support_heard {
-    struct control_reply replies[SUPPORT_HEARD_MAX]; // all but the last
+struct support_replies {
+    struct control_reply replies[SUPPORT_REPLIES_MAX]; // all replies except the final one
     size_t count;
-    bool is_over;              // the last one has come:
-    struct control_reply last; // its exit status, words, and who could not be asked
+    bool is_over;              // the final reply has arrived
+    struct control_reply last; // final reply: exit status, message and unreachable nodes
 };
 
-// Texts that the request leaves out are "".
-void support_client_ask(struct support_room *room, struct control_request request);
-// What was said since the last time; valid until the next. Other effects are dropped.
-const struct support_heard *support_client_hear(struct support_room *room);
+// Sends a request to the API. A NULL `job` or `run` is replaced by "".
+void support_client_send(struct support_room *core, struct control_request request);
+// Returns the replies sent since the previous call, valid until the next call. Discards all other effects.
+const struct support_replies *support_client_read(struct support_room *core);
 
-// The disk of `source` has this row for the question that waits; this disk has said all.
-void support_client_row(struct support_room *room, const struct event_row *row, const struct node_id *source);
-void support_client_rows_done(struct support_room *room);
+// support_client_row() delivers a row from the store of `source` to the pending query.
+// support_client_rows_done() signals that the local store has no more rows.
+void support_client_row(struct support_room *core, const struct event_row *row, const struct node_id *source);
+void support_client_rows_done(struct support_room *core);
 
 #endif

@@ -18,10 +18,10 @@ struct dh_secret party_secret(uint8_t number)
     return secret;
 }
 
-struct datagram_session party_session(uint8_t number, uint32_t life)
+struct datagram_session party_session(uint8_t number, uint32_t boot)
 {
     struct datagram_session session = {.b = {number}};
-    memcpy(session.b + 4, &life, sizeof life);
+    memcpy(session.b + 4, &boot, sizeof boot);
     return session;
 }
 
@@ -33,20 +33,20 @@ struct datagram_nonce party_nonce(struct party *party)
     return nonce;
 }
 
-void party_start(struct party *party, uint8_t number, uint32_t life, uint8_t other)
+void party_start(struct party *party, uint8_t number, uint32_t boot, uint8_t other)
 {
     struct datagram_local_options options = {.fleet = {.hash = {.b = {7}}},
                                              .id = party_id(number),
                                              .secret = party_secret(number),
-                                             .session = party_session(number, life),
+                                             .session = party_session(number, boot),
                                              .index_base = 0xfffffff0u + number};
     struct dh_secret other_secret = party_secret(other);
     struct public_key other_key = dh_public_of(&other_secret);
     struct node_id other_id = party_id(other);
-    *party = (struct party){.number = number, .draws = life << 16};
+    *party = (struct party){.number = number, .draws = boot << 16};
     datagram_local_init(&party->local, &options);
     assert_true(datagram_local_add(&party->local, &party->peer, &other_id, &other_key));
-    uint8_t key[DATAGRAM_KEY_SIZE]; // makes the secret of the pair: packets that are refused change nothing
+    uint8_t key[DATAGRAM_KEY_SIZE]; // precomputed, so that rejected packets leave the peer unchanged
     datagram_local_key(&party->local, &party->peer, NULL, DATAGRAM_SENDING, key);
 }
 
@@ -66,8 +66,8 @@ void two_meet(struct two *two)
 {
     two_start(two);
     party_greet(&two->a, &two->b);
-    party_say(&two->a, &two->b, "hello");
-    party_say(&two->b, &two->a, "hello to you");
+    party_send(&two->a, &two->b, "hello");
+    party_send(&two->b, &two->a, "hello to you");
     assert_int_equal(two->a.peer.state, DATAGRAM_ESTABLISHED);
     assert_int_equal(two->b.peer.state, DATAGRAM_ESTABLISHED);
 }
@@ -96,7 +96,7 @@ struct buffer party_seal(struct party *party, const char *text)
     return packet;
 }
 
-int party_take(struct party *party, struct bytes packet, struct buffer *out)
+int party_receive(struct party *party, struct bytes packet, struct buffer *out)
 {
     struct datagram_nonce nonce = party_nonce(party);
     struct datagram_received received = {0};
@@ -112,7 +112,7 @@ int party_try(struct party *party, struct bytes packet)
     struct buffer out = {0};
     struct datagram_peer before = party->peer;
     uint64_t sequence = party->local.sequence;
-    int outcome = party_take(party, packet, &out);
+    int outcome = party_receive(party, packet, &out);
     if (outcome) {
         assert_memory_equal(&before, &party->peer, sizeof before);
         assert_int_equal(party->local.sequence, sequence);
@@ -122,20 +122,20 @@ int party_try(struct party *party, struct bytes packet)
     return outcome;
 }
 
-void party_greet(struct party *asker, struct party *other)
+void party_greet(struct party *initiator, struct party *other)
 {
-    struct buffer question = party_question(asker), answer = {0}, nothing = {0};
-    assert_int_equal(party_take(other, buffer_view(&question), &answer), 0);
-    assert_int_equal(party_take(asker, buffer_view(&answer), &nothing), 0);
+    struct buffer question = party_question(initiator), answer = {0}, nothing = {0};
+    assert_int_equal(party_receive(other, buffer_view(&question), &answer), 0);
+    assert_int_equal(party_receive(initiator, buffer_view(&answer), &nothing), 0);
     buffer_deinit(&question);
     buffer_deinit(&answer);
     buffer_deinit(&nothing);
 }
 
-void party_say(struct party *from, struct party *to, const char *text)
+void party_send(struct party *from, struct party *to, const char *text)
 {
     struct buffer packet = party_seal(from, text), payload = {0};
-    assert_int_equal(party_take(to, buffer_view(&packet), &payload), 0);
+    assert_int_equal(party_receive(to, buffer_view(&packet), &payload), 0);
     assert_true(bytes_equal(buffer_view(&payload), bytes_of_text(text)));
     buffer_deinit(&packet);
     buffer_deinit(&payload);

@@ -31,21 +31,21 @@ static void take(struct feed *base, struct event *event)
     if (data.size)
         buffer_add(&feed->data[feed->count], data.data, data.size);
     feed->count++;
-    if (feed->heard)
-        feed->heard(feed, event);
+    if (feed->on_event)
+        feed->on_event(feed, event);
 }
 
 void support_feed_init(struct support_feed *feed)
 {
-    *feed = (struct support_feed){.feed.take = take};
+    *feed = (struct support_feed){.feed.deliver = take};
     assert_int_equal(uv_loop_init(&feed->loop), 0);
     uv_timer_init(&feed->loop, &feed->guard);
 }
 
-static void give_up(uv_timer_t *timer)
+static void on_timeout(uv_timer_t *timer)
 {
     (void)timer;
-    fail_msg("nothing happened for ten seconds");
+    fail_msg("timed out after ten seconds");
 }
 
 size_t support_feed_count(const struct support_feed *feed, enum event_kind kind)
@@ -67,20 +67,20 @@ size_t support_feed_find(const struct support_feed *feed, enum event_kind kind, 
 
 void support_feed_run(struct support_feed *feed, enum event_kind kind, size_t count)
 {
-    uv_timer_start(&feed->guard, give_up, 10000, 0);
+    uv_timer_start(&feed->guard, on_timeout, 10000, 0);
     while (support_feed_count(feed, kind) < count)
         uv_run(&feed->loop, UV_RUN_ONCE);
     uv_timer_stop(&feed->guard);
 }
 
-void support_feed_turn(struct support_feed *feed)
+void support_feed_poll(struct support_feed *feed)
 {
     uv_run(&feed->loop, UV_RUN_NOWAIT);
 }
 
 void support_feed_deinit(struct support_feed *feed)
 {
-    uv_timer_start(&feed->guard, give_up, 10000, 0);
+    uv_timer_start(&feed->guard, on_timeout, 10000, 0);
     uv_unref((uv_handle_t *)&feed->guard);
     uv_run(&feed->loop, UV_RUN_DEFAULT);
     uv_close((uv_handle_t *)&feed->guard, NULL);

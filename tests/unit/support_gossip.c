@@ -4,8 +4,8 @@
 #include <string.h>
 
 enum {
-    SEALING_SIZE = 29, // type, index, sequence, tag
-    HEADERS_SIZE = 28, // IPv4 and UDP
+    SEALING_SIZE = 29, // encryption overhead: type, index, sequence and tag
+    HEADERS_SIZE = 28, // IPv4 and UDP headers
     SOCKET_SIZE = 212992,
     PORT = 1000,
 };
@@ -18,7 +18,7 @@ struct support_event {
     uint64_t at_ms;
     uint64_t serial;
     enum support_event_kind kind;
-    struct support_datagram datagram; // REPAIR, CONTACT: `from` learns of `to`
+    struct support_datagram datagram; // for REPAIR and CONTACT, `from` is the initiator and `to` its peer
 };
 
 static bool is_before(const struct support_event *a, const struct support_event *b)
@@ -173,7 +173,7 @@ void support_fleet_sign_suspicion(struct support_fleet *fleet, size_t accuser, s
 
 static bool advance(struct support_fleet *fleet, size_t i);
 
-// What the core does with a record of a member.
+// Decodes a membership record and passes it to gossip, as the core would.
 static void add_record(struct support_fleet *fleet, size_t i, const struct gossip_record *partial)
 {
     struct gossip *gossip = fleet->nodes[i].gossip;
@@ -207,7 +207,7 @@ void support_fleet_sign_leave(struct support_fleet *fleet, size_t i, struct buff
     buffer_deinit(&body);
 }
 
-void support_fleet_hand(struct support_fleet *fleet, int from, size_t to, struct bytes envelope)
+void support_fleet_inject(struct support_fleet *fleet, int from, size_t to, struct bytes envelope)
 {
     struct gossip_record record = {.envelope = envelope, .vouched_ms = GOSSIP_NOT_VOUCHED};
     if (from != SUPPORT_NOBODY)
@@ -215,7 +215,7 @@ void support_fleet_hand(struct support_fleet *fleet, int from, size_t to, struct
     if (!advance(fleet, to))
         return;
     add_record(fleet, to, &record);
-    support_fleet_settle(fleet, to);
+    support_fleet_flush(fleet, to);
 }
 
 static bool is_lost(struct support_fleet *fleet, size_t from, size_t to)
@@ -239,7 +239,7 @@ void support_fleet_send(struct support_fleet *fleet, size_t from, size_t to, str
     event_push(fleet, event);
 }
 
-static void say_over_stream(struct support_fleet *fleet, size_t from, int to, struct bytes packet)
+static void send_over_stream(struct support_fleet *fleet, size_t from, int to, struct bytes packet)
 {
     if (!fleet->has_streams || to == SUPPORT_NOBODY || fleet->is_cut[from][to] || fleet->is_cut[to][from])
         return;
@@ -249,7 +249,7 @@ static void say_over_stream(struct support_fleet *fleet, size_t from, int to, st
     event_push(fleet, event);
 }
 
-static void learn_later(struct support_fleet *fleet, enum support_event_kind kind, size_t i, int of)
+static void schedule_exchange(struct support_fleet *fleet, enum support_event_kind kind, size_t i, int of)
 {
     struct support_event event = {.at_ms = fleet->now_ms + 4 * delay_ms(fleet), .kind = kind};
     if (of == SUPPORT_NOBODY || fleet->is_cut[i][of] || fleet->is_cut[of][i])
@@ -267,7 +267,7 @@ static void perform(struct support_fleet *fleet, size_t i, const struct gossip_o
     switch (output->kind) {
     case GOSSIP_SEND:
         if (output->over_stream) {
-            say_over_stream(fleet, i, index_of(fleet, &output->node), output->data);
+            send_over_stream(fleet, i, index_of(fleet, &output->node), output->data);
             break;
         }
         to = index_at(fleet, &output->address);
@@ -275,7 +275,7 @@ static void perform(struct support_fleet *fleet, size_t i, const struct gossip_o
             support_fleet_send(fleet, i, (size_t)to, output->data);
         break;
     case GOSSIP_CONTACT:
-        learn_later(fleet, SUPPORT_CONTACT, i, index_at(fleet, &output->address));
+        schedule_exchange(fleet, SUPPORT_CONTACT, i, index_at(fleet, &output->address));
         break;
     case GOSSIP_SIGN_ALIVE:
         support_fleet_sign_alive(fleet, i, output->incarnation, &signed_bytes);
@@ -297,8 +297,8 @@ static void perform(struct support_fleet *fleet, size_t i, const struct gossip_o
         }
         node->news_count++;
         node->news_ms = fleet->now_ms;
-        if (fleet->retells) {
-            struct rumor_words news = {
+        if (fleet->forwards) {
+            struct rumor_input news = {
                 .class = output->class, .data = output->data, .from = output->node, .urgent = true};
             memcpy(news.key.b, output->data.data, MIN_OF(output->data.size, sizeof news.key.b));
             assert(gossip_spread(node->gossip, &news) != RUMOR_TOO_LARGE);
@@ -308,10 +308,10 @@ static void perform(struct support_fleet *fleet, size_t i, const struct gossip_o
         if (node->differs_count < COUNT_OF(node->differs))
             node->differs[node->differs_count++] = *output;
         if (output->what == GOSSIP_MEMBERS && fleet->repairs)
-            learn_later(fleet, SUPPORT_REPAIR, i, index_of(fleet, &output->node));
+            schedule_exchange(fleet, SUPPORT_REPAIR, i, index_of(fleet, &output->node));
         break;
-    case GOSSIP_TWIN:
-        node->twin_count++;
+    case GOSSIP_CLONE:
+        node->clone_count++;
         break;
     case GOSSIP_SETTLED:
         node->settled_ms = fleet->now_ms;
@@ -322,7 +322,7 @@ static void perform(struct support_fleet *fleet, size_t i, const struct gossip_o
     buffer_deinit(&signed_bytes);
 }
 
-void support_fleet_settle(struct support_fleet *fleet, size_t i)
+void support_fleet_flush(struct support_fleet *fleet, size_t i)
 {
     struct gossip_output output;
     while (gossip_next_output(fleet->nodes[i].gossip, &output))
@@ -339,7 +339,7 @@ static bool advance(struct support_fleet *fleet, size_t i)
     return true;
 }
 
-static void remember(struct support_node *node)
+static void save_members(struct support_node *node)
 {
     const struct members *members = gossip_members(node->gossip);
     memory_clear(node);
@@ -365,7 +365,7 @@ void support_fleet_forget(struct support_fleet *fleet, size_t i)
 void support_fleet_kill(struct support_fleet *fleet, size_t i)
 {
     struct support_node *node = &fleet->nodes[i];
-    remember(node);
+    save_members(node);
     gossip_free(node->gossip);
     node->gossip = NULL;
     node->is_stopped = false;
@@ -395,14 +395,14 @@ void support_fleet_start(struct support_fleet *fleet, size_t i, int seed)
     }
     if (seed != SUPPORT_NOBODY)
         gossip_add_contact(node->gossip, &fleet->nodes[seed].id, &fleet->nodes[seed].address);
-    support_fleet_settle(fleet, i);
+    support_fleet_flush(fleet, i);
 }
 
 void support_fleet_form(struct support_fleet *fleet)
 {
     for (size_t i = 0; i < fleet->count; i++)
         support_fleet_start(fleet, i, i ? 0 : SUPPORT_NOBODY);
-    uint64_t took_ms = support_fleet_run_until(fleet, support_all_count_all, 0, 60000);
+    uint64_t took_ms = support_fleet_run_until(fleet, support_converged, 0, 60000);
     assert(took_ms != UINT64_MAX);
 }
 
@@ -419,7 +419,7 @@ static void receive(struct support_fleet *fleet, const struct support_datagram *
         gossip_receive_stream(node->gossip, &from->id, buffer_view(&datagram->data));
     else
         gossip_receive(node->gossip, &from->id, &from->address, buffer_view(&datagram->data));
-    support_fleet_settle(fleet, datagram->to);
+    support_fleet_flush(fleet, datagram->to);
 }
 
 void support_fleet_continue(struct support_fleet *fleet, size_t i)
@@ -427,24 +427,24 @@ void support_fleet_continue(struct support_fleet *fleet, size_t i)
     struct support_node *node = &fleet->nodes[i];
     node->is_stopped = false;
     advance(fleet, i);
-    support_fleet_settle(fleet, i);
+    support_fleet_flush(fleet, i);
     for (size_t at = 0; at < node->inbox_count; at++)
         receive(fleet, &node->inbox[at]);
     inbox_clear(node);
 }
 
-void support_fleet_split(struct support_fleet *fleet, size_t border, bool is_cut)
+void support_fleet_partition(struct support_fleet *fleet, size_t border, bool is_cut)
 {
     for (size_t a = 0; a < border; a++)
         for (size_t b = border; b < fleet->count; b++)
             fleet->is_cut[a][b] = fleet->is_cut[b][a] = is_cut;
 }
 
-static void keep_for_later(struct support_node *node, struct support_datagram *datagram)
+static void buffer_datagram(struct support_node *node, struct support_datagram *datagram)
 {
     size_t waiting_bytes = 0;
     for (size_t i = 0; i < node->inbox_count; i++)
-        waiting_bytes += node->inbox[i].data.size + 512; // as the kernel counts
+        waiting_bytes += node->inbox[i].data.size + 512; // the kernel also charges a per-packet overhead
     if (waiting_bytes > SOCKET_SIZE)
         return;
     *APPEND(node->inbox, node->inbox_count, node->inbox_capacity) = *datagram;
@@ -464,17 +464,17 @@ static void copy_records(struct support_fleet *fleet, size_t from, size_t to)
                                        .vouched_ms = gossip_vouch_ms(fleet->nodes[from].gossip, node)};
         add_record(fleet, to, &record);
     }
-    support_fleet_settle(fleet, to);
+    support_fleet_flush(fleet, to);
 }
 
-static void happen(struct support_fleet *fleet, struct support_event *event)
+static void run_event(struct support_fleet *fleet, struct support_event *event)
 {
     struct support_datagram *datagram = &event->datagram;
     struct support_node *from = &fleet->nodes[datagram->from], *to = &fleet->nodes[datagram->to];
     switch (event->kind) {
     case SUPPORT_DATAGRAM:
         if (to->gossip && to->is_stopped)
-            keep_for_later(to, datagram);
+            buffer_datagram(to, datagram);
         else if (advance(fleet, datagram->to))
             receive(fleet, datagram);
         break;
@@ -487,14 +487,14 @@ static void happen(struct support_fleet *fleet, struct support_event *event)
     case SUPPORT_CONTACT:
         if (to->gossip && !to->is_stopped && advance(fleet, datagram->from)) {
             gossip_add_contact(from->gossip, &to->id, &to->address);
-            support_fleet_settle(fleet, datagram->from);
+            support_fleet_flush(fleet, datagram->from);
         }
         break;
     }
     buffer_deinit(&datagram->data);
 }
 
-// One moment: the next event, or the next deadline. False when it is after end_ms.
+// Processes the next event or deadline. Returns false if that is after end_ms.
 static bool step(struct support_fleet *fleet, uint64_t end_ms)
 {
     size_t first = fleet->count;
@@ -513,9 +513,9 @@ static bool step(struct support_fleet *fleet, uint64_t end_ms)
     fleet->now_ms = MAX_OF(fleet->now_ms, due_ms);
     if (first == fleet->count) {
         struct support_event event = event_pop(fleet);
-        happen(fleet, &event);
+        run_event(fleet, &event);
     } else if (advance(fleet, first)) {
-        support_fleet_settle(fleet, first);
+        support_fleet_flush(fleet, first);
     }
     return true;
 }
@@ -557,7 +557,7 @@ static bool is_observer(const struct support_fleet *fleet, size_t i)
     return fleet->nodes[i].gossip && !fleet->nodes[i].is_stopped;
 }
 
-bool support_all_count_all(const struct support_fleet *fleet, size_t unused)
+bool support_converged(const struct support_fleet *fleet, size_t unused)
 {
     (void)unused;
     for (size_t i = 0; i < fleet->count; i++)

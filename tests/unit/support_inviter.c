@@ -54,13 +54,13 @@ static void step(struct inviter *inviter, struct event *event)
         perform(inviter, &effect);
 }
 
-void inviter_settle(struct inviter *inviter)
+void inviter_flush(struct inviter *inviter)
 {
     struct event event = {.kind = EVENT_STORED, .is.stored.ticket = inviter->written};
     step(inviter, &event);
 }
 
-void inviter_give_record(struct inviter *inviter, struct bytes envelope)
+void inviter_load_record(struct inviter *inviter, struct bytes envelope)
 {
     struct event event = {.kind = EVENT_ROW, .is.row.row = {.kind = EVENT_ROW_RECORD, .envelope = envelope}};
     step(inviter, &event);
@@ -133,11 +133,11 @@ void inviter_init(struct inviter *inviter, const struct invite *invite)
                                       &inviter->node_record.bytes, &inviter->node_keys.bytes,
                                       &inviter->invite.bytes};
     for (size_t i = 0; i < COUNT_OF(records); i++)
-        inviter_give_record(inviter, buffer_view(records[i]));
+        inviter_load_record(inviter, buffer_view(records[i]));
     struct event loaded = {.kind = EVENT_ROWS_DONE}, later = {.kind = EVENT_DEADLINE};
     step(inviter, &loaded);
     inviter->now_ms += GOSSIP_UNREADY_MS;
-    step(inviter, &later); // it says where it is reached
+    step(inviter, &later); // makes the node announce its address
 }
 
 void inviter_deinit(struct inviter *inviter)
@@ -151,8 +151,8 @@ void inviter_deinit(struct inviter *inviter)
     buffer_deinit(&inviter->replies);
 }
 
-void inviter_call(struct inviter *inviter, struct joiner *joiner, const struct agent_keys *keys,
-                  const char *name)
+void inviter_connect(struct inviter *inviter, struct joiner *joiner, const struct agent_keys *keys,
+                     const char *name)
 {
     struct joiner_options options = {.token = &inviter->token, .keys = keys, .name = name};
     options.one_time.b[0] = (uint8_t)inviter->next_stream;
@@ -167,7 +167,7 @@ void inviter_call(struct inviter *inviter, struct joiner *joiner, const struct a
     step(inviter, &event);
 }
 
-void inviter_hear(struct inviter *inviter, struct joiner *joiner)
+void inviter_receive(struct inviter *inviter, struct joiner *joiner)
 {
     struct buffer *output = joiner_output(joiner);
     struct event event = {.kind = EVENT_STREAM_BYTES};
@@ -177,7 +177,7 @@ void inviter_hear(struct inviter *inviter, struct joiner *joiner)
         step(inviter, &event);
     buffer_clear(output);
     if (!inviter->is_disk_slow)
-        inviter_settle(inviter);
+        inviter_flush(inviter);
 }
 
 struct buffer inviter_take_replies(struct inviter *inviter)
@@ -187,10 +187,10 @@ struct buffer inviter_take_replies(struct inviter *inviter)
     return replies;
 }
 
-int inviter_talk(struct inviter *inviter, struct joiner *joiner)
+int inviter_exchange(struct inviter *inviter, struct joiner *joiner)
 {
     for (;;) {
-        inviter_hear(inviter, joiner);
+        inviter_receive(inviter, joiner);
         if (!inviter->replies.size)
             return joiner->outcome;
         struct buffer replies = inviter_take_replies(inviter);

@@ -1,6 +1,6 @@
-// support_nodes.h - signed records about nodes: invites, admissions, keys, node records.
+// support_nodes.h - builds signed records about nodes: invites, admissions, keys and node records.
 //
-// Node keys come from support_signer; every name is valid, every salt fixed, every weight 100.
+// Node keys come from support_signer(). Names are valid, salts are fixed and every weight is 100.
 #ifndef TESTS_UNIT_SUPPORT_NODES_H
 #define TESTS_UNIT_SUPPORT_NODES_H
 
@@ -14,7 +14,7 @@ struct support_envelope { // one signed record; free with support_envelope_deini
 void support_envelope_deinit(struct support_envelope *envelope);
 struct node_id support_id(uint8_t number);
 
-// `labels` may be NULL: none.
+// Signs a node record for node number `node`. `labels` may be NULL for no labels.
 struct support_envelope support_sign_node(const struct envelope_signer *operator_, uint8_t node,
                                           const struct labels *labels, uint64_t serial,
                                           uint64_t authority_number);

@@ -30,14 +30,14 @@ void support_queue_init(struct queue *queue, const char *capacity, const char *d
     support_queue_choose(queue, discipline, 0);
 }
 
-struct queue_entry *support_queue_add(struct queue *queue, const char *demand, struct queue_wish wish,
+struct queue_entry *support_queue_add(struct queue *queue, const char *demand, struct queue_params params,
                                       uint64_t now_ms)
 {
     struct resources_item items[RESOURCES_COUNT_MAX];
     const struct resources list = read_list(demand, items);
-    wish.came_ms = (int64_t)now_ms;
-    wish.priority = wish.priority ? wish.priority : 50;
-    return queue_add(queue, &wish, &list, now_ms);
+    params.due_ms = (int64_t)now_ms;
+    params.priority = params.priority ? params.priority : 50;
+    return queue_add(queue, &params, &list, now_ms);
 }
 
 size_t support_queue_settle(struct queue *queue, uint64_t now_ms)
@@ -45,6 +45,6 @@ size_t support_queue_settle(struct queue *queue, uint64_t now_ms)
     size_t count = 0;
     for (struct queue_entry *entry; queue_next(queue, now_ms, &entry); count++)
         assert_true(count < 10000);
-    assert_true(queue->look_ms > now_ms);
+    assert_true(queue->next_move_ms > now_ms);
     return count;
 }

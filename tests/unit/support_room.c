@@ -14,169 +14,169 @@
 #include <stdio.h>
 #include <string.h>
 
-enum { START_MS = 20 * 24 * 3600 * 1000 }; // monotonic: this machine has been up for long
+enum { START_MS = 20 * 24 * 3600 * 1000 }; // initial monotonic time: an uptime of 20 days
 
 struct support_room support_room_fixture;
 
-// Those that see what comes in, and what people ask.
-static void connect_upper(struct support_room *room)
+// Wires up the top layer: takeovers, ingest and the client API.
+static void connect_upper(struct support_room *core)
 {
-    struct self *self = &room->self;
-    room->takeovers = (struct takeovers){.self = self,
-                                         .fleet = &room->fleet,
-                                         .net = &room->net,
-                                         .jobs = &room->jobs,
-                                         .ledger = &room->ledger,
-                                         .runs = &room->runs,
-                                         .schedule = &room->schedule};
-    room->intake = (struct intake){.self = self,
-                                   .fleet = &room->fleet,
-                                   .net = &room->net,
-                                   .jobs = &room->jobs,
-                                   .ledger = &room->ledger,
-                                   .answers = &room->answers,
-                                   .causes = &room->causes,
-                                   .runs = &room->runs,
-                                   .schedule = &room->schedule,
-                                   .takeovers = &room->takeovers};
-    room->api = (struct api){.self = self,
-                             .fleet = &room->fleet,
-                             .net = &room->net,
-                             .jobs = &room->jobs,
-                             .ledger = &room->ledger,
-                             .answers = &room->answers,
-                             .runs = &room->runs,
-                             .intake = &room->intake};
+    struct self *self = &core->self;
+    core->takeovers = (struct takeovers){.self = self,
+                                         .fleet = &core->fleet,
+                                         .net = &core->net,
+                                         .jobs = &core->jobs,
+                                         .ledger = &core->ledger,
+                                         .runs = &core->runs,
+                                         .schedule = &core->schedule};
+    core->intake = (struct intake){.self = self,
+                                   .fleet = &core->fleet,
+                                   .net = &core->net,
+                                   .jobs = &core->jobs,
+                                   .ledger = &core->ledger,
+                                   .answers = &core->answers,
+                                   .causes = &core->causes,
+                                   .runs = &core->runs,
+                                   .schedule = &core->schedule,
+                                   .takeovers = &core->takeovers};
+    core->api = (struct api){.self = self,
+                             .fleet = &core->fleet,
+                             .net = &core->net,
+                             .jobs = &core->jobs,
+                             .ledger = &core->ledger,
+                             .answers = &core->answers,
+                             .runs = &core->runs,
+                             .intake = &core->intake};
 }
 
-static void connect(struct support_room *room)
+static void connect(struct support_room *core)
 {
-    struct self *self = &room->self;
-    room->fleet.self = self;
-    room->net = (struct net){.self = self, .fleet = &room->fleet};
-    room->jobs = (struct jobs){.self = self, .fleet = &room->fleet};
-    room->ledger =
-        (struct ledger){.self = self, .fleet = &room->fleet, .net = &room->net, .jobs = &room->jobs};
-    room->answers.self = self;
-    room->causes =
-        (struct causes){.self = self, .fleet = &room->fleet, .jobs = &room->jobs, .ledger = &room->ledger};
-    room->runs = (struct runs){.self = self,
-                               .jobs = &room->jobs,
-                               .ledger = &room->ledger,
-                               .answers = &room->answers,
-                               .causes = &room->causes};
-    room->permits = (struct permits){.jobs = &room->jobs};
-    room->schedule = (struct schedule){.self = self,
-                                       .fleet = &room->fleet,
-                                       .net = &room->net,
-                                       .jobs = &room->jobs,
-                                       .ledger = &room->ledger,
-                                       .answers = &room->answers,
-                                       .causes = &room->causes,
-                                       .runs = &room->runs,
-                                       .permits = &room->permits};
-    connect_upper(room);
+    struct self *self = &core->self;
+    core->fleet.self = self;
+    core->net = (struct net){.self = self, .fleet = &core->fleet};
+    core->jobs = (struct jobs){.self = self, .fleet = &core->fleet};
+    core->ledger =
+        (struct ledger){.self = self, .fleet = &core->fleet, .net = &core->net, .jobs = &core->jobs};
+    core->answers.self = self;
+    core->causes =
+        (struct causes){.self = self, .fleet = &core->fleet, .jobs = &core->jobs, .ledger = &core->ledger};
+    core->runs = (struct runs){.self = self,
+                               .jobs = &core->jobs,
+                               .ledger = &core->ledger,
+                               .answers = &core->answers,
+                               .causes = &core->causes};
+    core->permits = (struct permits){.jobs = &core->jobs};
+    core->schedule = (struct schedule){.self = self,
+                                       .fleet = &core->fleet,
+                                       .net = &core->net,
+                                       .jobs = &core->jobs,
+                                       .ledger = &core->ledger,
+                                       .answers = &core->answers,
+                                       .causes = &core->causes,
+                                       .runs = &core->runs,
+                                       .permits = &core->permits};
+    connect_upper(core);
 }
 
-static void add_to_directory(struct support_room *room, struct support_envelope record)
+static void add_to_directory(struct support_room *core, struct support_envelope record)
 {
-    int outcome = directory_add(&room->self.directory, &room->self.authority, buffer_view(&record.bytes));
+    int outcome = directory_add(&core->self.directory, &core->self.authority, buffer_view(&record.bytes));
     assert(outcome == 0);
     support_envelope_deinit(&record);
 }
 
-// Its node record by Alice, and its own keys.
-static void admit(struct support_room *room, uint8_t number, const struct labels *labels)
+// Adds a node record signed by Alice and the node's keys record to the directory.
+static void admit(struct support_room *core, uint8_t number, const struct labels *labels)
 {
-    const struct envelope_signer node = support_signer(&room->self.fleet, number);
-    struct support_envelope record = support_sign_node(&room->paper.alice, number, labels, 1,
-                                                       authority_log_get_head(&room->self.authority).number);
+    const struct envelope_signer node = support_signer(&core->self.fleet, number);
+    struct support_envelope record = support_sign_node(&core->keys.alice, number, labels, 1,
+                                                       authority_log_get_head(&core->self.authority).number);
     const struct record_id id = record.id;
-    add_to_directory(room, record);
-    add_to_directory(room, support_sign_keys(&node, &id, 1));
+    add_to_directory(core, record);
+    add_to_directory(core, support_sign_keys(&node, &id, 1));
 }
 
-static void learn_authority(struct support_room *room)
+static void load_authority(struct support_room *core)
 {
-    const struct authority_log *log = &room->paper.trust.log;
+    const struct authority_log *log = &core->keys.trust.log;
     uint64_t needed;
-    support_trust_new_log(&room->paper.trust, &room->self.authority);
+    support_trust_new_log(&core->keys.trust, &core->self.authority);
     for (size_t i = 0; i < log->entry_count; i++)
-        if (!authority_log_has(&room->self.authority, log->entries[i]->number, &log->entries[i]->id.hash)) {
+        if (!authority_log_has(&core->self.authority, log->entries[i]->number, &log->entries[i]->id.hash)) {
             int outcome =
-                authority_log_add(&room->self.authority, buffer_view(&log->entries[i]->envelope), &needed);
+                authority_log_add(&core->self.authority, buffer_view(&log->entries[i]->envelope), &needed);
             assert(outcome == 0);
         }
 }
 
-static void start_self(struct support_room *room)
+static void start_self(struct support_room *core)
 {
     static const uint8_t seed[RANDOM_SEED_SIZE] = {1}, secret[32] = {2};
-    struct self *self = &room->self;
-    self->fleet = room->paper.trust.fleet;
+    struct self *self = &core->self;
+    self->fleet = core->keys.trust.fleet;
     self->signer = support_signer(&self->fleet, SUPPORT_NODE);
     self->id = node_id_of(&self->signer.key);
-    self->generation = self->spoken = 1;
+    self->generation = self->announced = 1;
     self->slots = 4;
     self->is_booted = self->is_loaded = self->is_runner_ready = self->is_ready = true;
     self->now_ms = self->booted_ms = START_MS;
-    self->wall_ms = self->clock.shown_ms = self->clock.old_ms = SUPPORT_WALL_MS;
-    self->clock.is_begun = true;
+    self->wall_ms = self->clock.system_ms = self->clock.aging_ms = SUPPORT_WALL_MS;
+    self->clock.was_checked = true;
     random_init(&self->random, seed);
     table_init(&self->table);
     directory_init(&self->directory);
     event_set_init(&self->events);
-    learn_authority(room);
+    load_authority(core);
     memcpy(self->datagram_secret, secret, sizeof self->datagram_secret);
-    peers_init(&room->net, secret);
+    peers_init(&core->net, secret);
 }
 
-void support_room_init(struct support_room *room)
+void support_room_init(struct support_room *core)
 {
-    *room = (struct support_room){0};
-    support_table_init(&room->paper);
-    connect(room);
-    start_self(room);
-    dispatch_begin(&room->schedule, NULL);
+    *core = (struct support_room){0};
+    support_table_init(&core->keys);
+    connect(core);
+    start_self(core);
+    dispatch_init(&core->schedule, NULL);
     const struct gossip_options options = {
-        .self = room->self.id, .now_ms = room->self.now_ms, .wall_ms = room->self.wall_ms};
-    room->fleet.gossip = gossip_new(&options);
-    room->fleet.recheck_ms = UINT64_MAX;
-    room->fleet.returned_ms = room->self.now_ms;
-    admit(room, SUPPORT_NODE, NULL);
+        .self = core->self.id, .now_ms = core->self.now_ms, .wall_ms = core->self.wall_ms};
+    core->fleet.gossip = gossip_new(&options);
+    core->fleet.recheck_ms = UINT64_MAX;
+    core->fleet.returned_ms = core->self.now_ms;
+    admit(core, SUPPORT_NODE, NULL);
 }
 
-void support_room_deinit(struct support_room *room)
+void support_room_deinit(struct support_room *core)
 {
-    outbox_deinit(&room->self.outbox);
-    gossip_free(room->fleet.gossip);
-    peers_deinit(&room->net.peers);
-    links_deinit(&room->net.links);
-    door_guests_deinit(&room->net.door);
-    sync_deinit(&room->net.sync);
-    takeovers_deinit(&room->takeovers);
-    ask_deinit(&room->intake);
-    past_deinit(&room->intake.past);
-    replication_deinit(&room->ledger.replication);
-    anti_entropy_deinit(&room->ledger.anti_entropy);
-    provisional_deinit(&room->ledger.provisional);
-    coalesce_deinit(&room->runs.held);
-    runs_deinit(&room->runs);
-    strays_deinit(&room->schedule.strays);
-    handover_deinit(&room->schedule.handover);
-    permits_deinit(&room->permits);
-    answers_deinit(&room->answers);
-    ends_deinit(&room->causes.ends);
-    comings_deinit(&room->causes.comings);
-    owners_deinit(&room->jobs.owners);
-    jobs_deinit(&room->jobs);
-    ledger_writer_deinit(&room->ledger.writer);
-    zones_deinit(&room->self.zones);
-    event_set_deinit(&room->self.events);
-    table_deinit(&room->self.table);
-    directory_deinit(&room->self.directory);
-    authority_log_deinit(&room->self.authority);
-    support_table_deinit(&room->paper);
+    outbox_deinit(&core->self.outbox);
+    gossip_free(core->fleet.gossip);
+    peers_deinit(&core->net.peers);
+    links_deinit(&core->net.links);
+    door_guests_deinit(&core->net.joins);
+    sync_deinit(&core->net.sync);
+    takeovers_deinit(&core->takeovers);
+    ask_deinit(&core->intake);
+    past_deinit(&core->intake.retired);
+    replication_deinit(&core->ledger.replication);
+    anti_entropy_deinit(&core->ledger.anti_entropy);
+    provisional_deinit(&core->ledger.provisional);
+    coalesce_deinit(&core->runs.held);
+    runs_deinit(&core->runs);
+    strays_deinit(&core->schedule.strays);
+    handover_deinit(&core->schedule.handover);
+    permits_deinit(&core->permits);
+    answers_deinit(&core->answers);
+    ends_deinit(&core->causes.completions);
+    comings_deinit(&core->causes.member_events);
+    owners_deinit(&core->jobs.owners);
+    jobs_deinit(&core->jobs);
+    ledger_writer_deinit(&core->ledger.writer);
+    zones_deinit(&core->self.zones);
+    event_set_deinit(&core->self.events);
+    table_deinit(&core->self.table);
+    directory_deinit(&core->self.directory);
+    authority_log_deinit(&core->self.authority);
+    support_table_deinit(&core->keys);
 }
 
 int support_room_set_up(void **state)
@@ -193,18 +193,18 @@ int support_room_tear_down(void **state)
     return 0;
 }
 
-void support_room_pass(struct support_room *room, int64_t ms)
+void support_room_advance(struct support_room *core, int64_t ms)
 {
-    room->self.now_ms += (uint64_t)ms;
-    room->self.wall_ms += ms;
-    room->self.clock.shown_ms += ms;
-    room->self.clock.old_ms += ms;
-    room->self.boottime_ns += (uint64_t)ms * 1000000;
+    core->self.now_ms += (uint64_t)ms;
+    core->self.wall_ms += ms;
+    core->self.clock.system_ms += ms;
+    core->self.clock.aging_ms += ms;
+    core->self.boottime_ns += (uint64_t)ms * 1000000;
 }
 
-struct node_id support_room_hear(struct support_room *room, uint8_t number, struct member_alive alive)
+struct node_id support_room_alive(struct support_room *core, uint8_t number, struct member_alive alive)
 {
-    const struct envelope_signer signer = support_signer(&room->self.fleet, number);
+    const struct envelope_signer signer = support_signer(&core->self.fleet, number);
     const struct address address = {.ip = {192, 0, 2, number}, .ip_size = 4, .port = 5289};
     struct buffer body = {0}, envelope = {0};
     alive.generation = alive.generation ? alive.generation : 1;
@@ -216,109 +216,109 @@ struct node_id support_room_hear(struct support_room *room, uint8_t number, stru
     }
     member_alive_encode(&alive, &body);
     envelope_sign(&signer, ENVELOPE_ALIVE, buffer_view(&body), &envelope);
-    // `from`: this node itself has just had an answer of it.
+    // Setting `from` to this node marks the member as having just answered us directly.
     const struct gossip_record record = {
-        .signer = node_id_of(&signer.key), .envelope = buffer_view(&envelope), .from = room->self.id};
-    int outcome = gossip_add_alive(room->fleet.gossip, &record, &alive);
-    assert(outcome == 0 && fleet_is_counted(&room->fleet, &record.signer));
+        .signer = node_id_of(&signer.key), .envelope = buffer_view(&envelope), .from = core->self.id};
+    int outcome = gossip_add_alive(core->fleet.gossip, &record, &alive);
+    assert(outcome == 0 && fleet_is_counted(&core->fleet, &record.signer));
     buffer_deinit(&envelope);
     buffer_deinit(&body);
     return record.signer;
 }
 
-struct node_id support_room_meet(struct support_room *room, uint8_t number, const struct labels *labels)
+struct node_id support_room_add_peer(struct support_room *core, uint8_t number, const struct labels *labels)
 {
     const struct member_alive alive = {
         .incarnation = 1, .slots = 4, .takes_work = true, .clock_trusted = true};
-    admit(room, number, labels);
-    (void)peers_follow(&room->net);
-    return support_room_hear(room, number, alive);
+    admit(core, number, labels);
+    (void)peers_update(&core->net);
+    return support_room_alive(core, number, alive);
 }
 
-struct node_id support_room_meet_executor(struct support_room *room, uint8_t number, uint8_t free_count)
+struct node_id support_room_add_executor(struct support_room *core, uint8_t number, uint8_t free_count)
 {
     static const struct resources_item slots = {RESOURCES_SLOTS, 4};
     const struct member_alive alive = {
         .incarnation = 1, .slots = 4, .capacity = {&slots, 1}, .takes_work = true, .clock_trusted = true};
-    admit(room, number, NULL);
-    (void)peers_follow(&room->net);
-    const struct node_id id = support_room_hear(room, number, alive);
-    gossip_note_free_slots(room->fleet.gossip, &id, free_count);
+    admit(core, number, NULL);
+    (void)peers_update(&core->net);
+    const struct node_id id = support_room_alive(core, number, alive);
+    gossip_set_peer_slots(core->fleet.gossip, &id, free_count);
     return id;
 }
 
-void support_room_lose(struct support_room *room, const struct node_id *id)
+void support_room_lose(struct support_room *core, const struct node_id *id)
 {
-    gossip_expel(room->fleet.gossip, id);
+    gossip_expel(core->fleet.gossip, id);
 }
 
-void support_room_expel(struct support_room *room, uint8_t number)
+void support_room_expel(struct support_room *core, uint8_t number)
 {
-    uint64_t authority_number = authority_log_get_head(&room->self.authority).number;
-    add_to_directory(room, support_sign_expulsion(&room->paper.alice, number, authority_number));
+    uint64_t authority_number = authority_log_get_head(&core->self.authority).number;
+    add_to_directory(core, support_sign_expulsion(&core->keys.alice, number, authority_number));
 }
 
-static void accuse(struct support_room *room, const struct member_suspicion *suspicion)
+static void add_suspicion(struct support_room *core, const struct member_suspicion *suspicion)
 {
     struct buffer body = {0}, envelope = {0};
     member_suspicion_encode(suspicion, &body);
-    envelope_sign(&room->self.signer, ENVELOPE_SUSPICION, buffer_view(&body), &envelope);
+    envelope_sign(&core->self.signer, ENVELOPE_SUSPICION, buffer_view(&body), &envelope);
     const struct gossip_record record = {
-        .signer = room->self.id, .envelope = buffer_view(&envelope), .vouched_ms = GOSSIP_NOT_VOUCHED};
-    (void)gossip_add_suspicion(room->fleet.gossip, &record, suspicion);
+        .signer = core->self.id, .envelope = buffer_view(&envelope), .vouched_ms = GOSSIP_NOT_VOUCHED};
+    (void)gossip_add_suspicion(core->fleet.gossip, &record, suspicion);
     buffer_deinit(&envelope);
     buffer_deinit(&body);
 }
 
-static void advance(struct support_room *room, int64_t ms)
+static void advance(struct support_room *core, int64_t ms)
 {
-    support_room_pass(room, ms);
-    gossip_advance(room->fleet.gossip, room->self.now_ms, room->self.clock.shown_ms, 0);
+    support_room_advance(core, ms);
+    gossip_advance(core->fleet.gossip, core->self.now_ms, core->self.clock.system_ms, 0);
 }
 
-void support_room_wait(struct support_room *room, const struct node_id *id)
+void support_room_wait(struct support_room *core, const struct node_id *id)
 {
     struct gossip_output output;
-    for (int i = 0; id ? fleet_state_of(&room->fleet, id) != FLEET_DEAD : !fleet_is_settled(&room->fleet);
+    for (int i = 0; id ? fleet_state_of(&core->fleet, id) != FLEET_DEAD : !fleet_is_settled(&core->fleet);
          i++) {
         assert(i < 10000);
-        advance(room, 100);
-        while (gossip_next_output(room->fleet.gossip, &output)) {
+        advance(core, 100);
+        while (gossip_next_output(core->fleet.gossip, &output)) {
             const struct member_suspicion suspicion = output.suspicion;
             if (output.kind == GOSSIP_SIGN_SUSPICION)
-                accuse(room, &suspicion);
+                add_suspicion(core, &suspicion);
         }
     }
 }
 
-static void answer(struct support_room *room, const struct gossip_output *asked, int64_t wall_ms)
+static void answer_ping(struct support_room *core, const struct gossip_output *output, int64_t wall_ms)
 {
-    const struct node_id from = asked->node;
-    const struct address address = asked->address;
+    const struct node_id from = output->node;
+    const struct address address = output->address;
     struct packet ping;
     struct buffer bytes = {0};
-    if (asked->kind != GOSSIP_SEND || packet_decode(asked->data, &ping) || ping.type != PACKET_PING)
+    if (output->kind != GOSSIP_SEND || packet_decode(output->data, &ping) || ping.type != PACKET_PING)
         return;
     const struct packet ack = {.type = PACKET_ACK, .sequence = ping.sequence, .wall_ms = (uint64_t)wall_ms};
     packet_encode(&ack, &bytes);
-    gossip_receive(room->fleet.gossip, &from, &address, buffer_view(&bytes));
+    gossip_receive(core->fleet.gossip, &from, &address, buffer_view(&bytes));
     buffer_deinit(&bytes);
 }
 
-void support_room_talk(struct support_room *room, int64_t ms, int64_t ahead_ms)
+void support_room_gossip(struct support_room *core, int64_t ms, int64_t ahead_ms)
 {
     struct gossip_output output;
     for (int64_t passed_ms = 0; passed_ms < ms; passed_ms += 100) {
-        advance(room, 100);
-        while (gossip_next_output(room->fleet.gossip, &output))
-            answer(room, &output, room->self.clock.shown_ms + ahead_ms);
+        advance(core, 100);
+        while (gossip_next_output(core->fleet.gossip, &output))
+            answer_ping(core, &output, core->self.clock.system_ms + ahead_ms);
     }
 }
 
-void support_room_take(struct support_room *room, struct support_record record)
+void support_room_add_record(struct support_room *core, struct support_record record)
 {
     struct record_id id;
-    int outcome = table_add(&room->self.table, &room->self.authority, buffer_view(&record.envelope), &id);
+    int outcome = table_add(&core->self.table, &core->self.authority, buffer_view(&record.envelope), &id);
     assert(outcome == 0);
     support_record_deinit(&record);
 }
@@ -334,26 +334,26 @@ static void compile(struct trigger_state *slot, const struct definition *definit
         slot->block_step_ms = (uint32_t)of->period_ms;
     int outcome = due_open(definition, trigger, zone_utc(), &slot->compiled, &error);
     if (outcome == DUE_NO_CALENDAR)
-        outcome = blackout_open(definition, zone_utc(), &slot->barred, &error);
+        outcome = blackout_open(definition, zone_utc(), &slot->blackout, &error);
     assert(outcome != DUE_REFUSED);
 }
 
-struct job *support_room_job(struct support_room *room, const struct definition *definition)
+struct job *support_room_job(struct support_room *core, const struct definition *definition)
 {
     struct support_record record = {0};
     struct definition made = *definition;
     char name[NAME_JOB_ROOM];
-    made.authority_number = authority_log_get_head(&room->self.authority).number;
-    record.id = support_sign_definition(&room->paper.alice, &made, &record.envelope);
+    made.authority_number = authority_log_get_head(&core->self.authority).number;
+    record.id = support_sign_definition(&core->keys.alice, &made, &record.envelope);
     const struct hash id = record.id.hash;
-    support_room_take(room, record);
+    support_room_add_record(core, record);
     name_join_job(made.namespace_name, made.name, name);
-    struct job *job = jobs_get(&room->jobs, name);
+    struct job *job = jobs_get(&core->jobs, name);
     jobs_free_triggers(job);
     job->life = made.life;
-    job->row = jobs_row(&room->jobs, name);
+    job->row = jobs_row(&core->jobs, name);
     job->spec.definition_id = id;
-    job->spec.signer = node_id_of(&room->paper.alice.key);
+    job->spec.signer = node_id_of(&core->keys.alice.key);
     job->spec.schedule_version = made.schedule_version;
     job->spec.since = job->spec.signed_since = made.since;
     job->spec.max_clock_error_ms = made.max_clock_error_ms;
@@ -369,26 +369,26 @@ struct job *support_room_job(struct support_room *room, const struct definition 
         job->spec.has_event_trigger |= !due_has_calendar(&made.triggers[i]);
     }
     job->tenure.role = TENURE_OWNER;
-    job->tenure.epoch = job->tenure.promised = (struct ledger_epoch){1, room->self.id};
+    job->tenure.epoch = job->tenure.promised = (struct ledger_epoch){1, core->self.id};
     return job;
 }
 
-struct ledger_claim support_room_claim(struct support_room *room, struct job *job, int64_t due_ms,
+struct ledger_claim support_room_claim(struct support_room *core, struct job *job, int64_t due_ms,
                                        const struct node_id *executor)
 {
-    const struct known_key key = schedule_key(&room->schedule, job, &job->triggers[0], due_ms);
+    const struct known_key key = schedule_key(&core->schedule, job, &job->triggers[0], due_ms);
     const struct occurrence_id occurrence = jobs_occurrence_id(job, &key);
-    struct ledger_claim claim = schedule_claim_of(&room->schedule, job, &key, 1);
+    struct ledger_claim claim = schedule_claim_of(&core->schedule, job, &key, 1);
     claim.run = run_id_of(&occurrence, executor, 1, 1);
     claim.executor = *executor;
     claim.executor_generation = 1;
     claim.epoch.node = *executor;
     claim.at_ms = due_ms - SCHEDULE_AHEAD_MS;
-    known_claim(&job->known, &claim);
+    known_claim(&job->attempts, &claim);
     return claim;
 }
 
-void support_room_end(struct support_room *room, struct job *job, const struct ledger_claim *claim,
+void support_room_end(struct support_room *core, struct job *job, const struct ledger_claim *claim,
                       enum ledger_status status)
 {
     const struct ledger_result result = {.occurrence = claim->occurrence,
@@ -397,82 +397,82 @@ void support_room_end(struct support_room *room, struct job *job, const struct l
                                          .status = status,
                                          .reason = "",
                                          .started_ms = claim->occurrence.due_ms,
-                                         .ended_ms = room->self.wall_ms,
+                                         .ended_ms = core->self.wall_ms,
                                          .count = 1,
                                          .generation = claim->executor_generation};
-    known_result(&job->known, &result, &claim->executor);
+    known_result(&job->attempts, &result, &claim->executor);
 }
 
-void support_room_read(struct support_room *room, uint8_t number, const struct ledger_result *result,
+void support_room_read(struct support_room *core, uint8_t number, const struct ledger_result *result,
                        void (*each)(void *context, const struct event_row *row), void *context)
 {
-    const struct envelope_signer signer = support_signer(&room->self.fleet, number);
+    const struct envelope_signer signer = support_signer(&core->self.fleet, number);
     struct buffer body = {0}, envelope = {0};
     ledger_results_encode(result, 1, &body);
     envelope_sign(&signer, ENVELOPE_RESULT, buffer_view(&body), &envelope);
-    bool is_read = ledger_receive_read(&room->self, buffer_view(&envelope), each, context);
+    bool is_read = ledger_receive_read(&core->self, buffer_view(&envelope), each, context);
     assert(is_read);
     buffer_deinit(&envelope);
     buffer_deinit(&body);
 }
 
-const struct effect *support_room_next(struct support_room *room, enum effect_kind kind)
+const struct effect *support_room_next(struct support_room *core, enum effect_kind kind)
 {
     static struct effect effect;
-    while (outbox_next(&room->self.outbox, &effect))
+    while (outbox_next(&core->self.outbox, &effect))
         if (effect.kind == kind)
             return &effect;
     return NULL;
 }
 
-const struct frame *support_room_next_frame(struct support_room *room, enum frame_kind kind)
+const struct frame *support_room_next_frame(struct support_room *core, enum frame_kind kind)
 {
     const struct effect *effect;
-    while ((effect = support_room_next(room, EFFECT_FRAME)))
+    while ((effect = support_room_next(core, EFFECT_FRAME)))
         if (effect->is.frame.kind == kind)
             return &effect->is.frame;
     return NULL;
 }
 
-void support_room_forget(struct support_room *room)
+void support_room_drain(struct support_room *core)
 {
     struct effect effect;
-    while (outbox_next(&room->self.outbox, &effect))
+    while (outbox_next(&core->self.outbox, &effect))
         ;
 }
 
-static size_t read_said(const struct support_room *room, const struct node_id *to, enum message_type type,
+static size_t find_sent(const struct support_room *core, const struct node_id *to, enum message_type type,
                         size_t index, struct bytes *ret_body)
 {
-    const struct link *link = links_find_node(&room->net, to);
+    const struct link *link = links_find_node(&core->net, to);
     size_t count = 0;
     struct reader reader = reader_of(link ? buffer_view(&link->waiting) : (struct bytes){0});
     while (reader.rest.size) {
-        bool is_one = reader_u8(&reader) == type;
+        bool is_match = reader_u8(&reader) == type;
         const struct bytes body = reader_bytes(&reader, reader_u32(&reader));
-        if (is_one && count++ == index)
+        if (is_match && count++ == index)
             *ret_body = body;
     }
     return count;
 }
 
-size_t support_room_count_said(const struct support_room *room, const struct node_id *to,
+size_t support_room_count_sent(const struct support_room *core, const struct node_id *to,
                                enum message_type type)
 {
     struct bytes none;
-    return read_said(room, to, type, SIZE_MAX, &none);
+    return find_sent(core, to, type, SIZE_MAX, &none);
 }
 
-struct bytes support_room_said(const struct support_room *room, const struct node_id *to,
+struct bytes support_room_sent(const struct support_room *core, const struct node_id *to,
                                enum message_type type, size_t index)
 {
     struct bytes body = {0};
-    (void)read_said(room, to, type, index, &body);
+    (void)find_sent(core, to, type, index, &body);
     return body;
 }
 
-struct bytes support_room_last_said(const struct support_room *room, const struct node_id *to,
+struct bytes support_room_last_sent(const struct support_room *core, const struct node_id *to,
                                     enum message_type type)
 {
-    return support_room_said(room, to, type, support_room_count_said(room, to, type) - 1);
+    return support_room_sent(core, to, type, support_room_count_sent(core, to, type) - 1);
 }

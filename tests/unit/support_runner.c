@@ -24,7 +24,7 @@
 #include "proto/reason.h"
 #include "tests/unit/support_nodes.h"
 
-enum { PATIENCE_MS = 60000 };
+enum { TIMEOUT_MS = 60000 };
 
 static void must(bool condition, const char *what)
 {
@@ -34,7 +34,7 @@ static void must(bool condition, const char *what)
     abort();
 }
 
-// --- in the place of the network process -------------------------------------
+// --- relay that stands in for the network process ---
 
 static struct sockaddr_un address_of(const char *path)
 {
@@ -60,10 +60,10 @@ bool support_runner_relay(int argc, char **argv)
     memcpy(CMSG_DATA(header), &fd, sizeof fd);
     struct sockaddr_un address = address_of(argv[2]);
     int socket_fd = socket(AF_UNIX, SOCK_STREAM, 0);
-    signal(SIGTERM, SIG_IGN); // the test decides how it ends
+    signal(SIGTERM, SIG_IGN); // the test decides how this process ends
     if (connect(socket_fd, (const struct sockaddr *)&address, sizeof address) == 0 &&
         sendmsg(socket_fd, &message, 0) == 1)
-        if (read(socket_fd, &byte, 1) == 1) // until the test closes it, or says how to end
+        if (read(socket_fd, &byte, 1) == 1) // blocks until the test closes the socket or sends an exit status
             _exit((uint8_t)byte);
     return true;
 }
@@ -91,7 +91,7 @@ static void close_got(struct support_runner *runner)
 void support_runner_connect(struct support_runner *runner)
 {
     struct pollfd ready = {.fd = runner->listener, .events = POLLIN};
-    must(poll(&ready, 1, PATIENCE_MS) == 1, "no network process came");
+    must(poll(&ready, 1, TIMEOUT_MS) == 1, "timed out waiting for a network process");
     runner->relay = accept4(runner->listener, NULL, NULL, SOCK_CLOEXEC);
     link_init(&runner->link, receive_descriptor(runner->relay));
     struct frame heartbeat = {.kind = FRAME_HEARTBEAT};
@@ -125,12 +125,12 @@ static void make_directory(struct support_runner *runner)
     size_t count = runner->trust.log.entry_count;
     for (size_t i = 0; i < count; i++)
         entries[i] = buffer_view(&runner->trust.log.entries[i]->envelope);
-    struct evidence_first first = {.pin = {.fleet = runner->trust.fleet, .node_key = runner->node.key},
-                                   .genesis = buffer_view(&runner->trust.genesis),
-                                   .authority = entries,
-                                   .authority_count = count,
-                                   .node = &node_record,
-                                   .node_count = 1};
+    struct evidence_initial first = {.pin = {.fleet = runner->trust.fleet, .node_key = runner->node.key},
+                                     .genesis = buffer_view(&runner->trust.genesis),
+                                     .authority = entries,
+                                     .authority_count = count,
+                                     .node = &node_record,
+                                     .node_count = 1};
     strcpy(first.pin.node_name, "nas");
     must(agent_dir_create(&dir, runner->directory) == 0, "agent_dir_create");
     must(evidence_create(dir.runner, &first) == 0, "evidence_create");
@@ -220,17 +220,17 @@ int support_runner_tear_down(void **state)
     return 0;
 }
 
-// --- talking -----------------------------------------------------------------
+// --- exchanging frames ---
 
 void support_runner_send(struct support_runner *runner, const struct frame *frame)
 {
     must(link_send(&runner->link, frame, NULL, 0) == 0, "link_send");
 }
 
-static bool receive(struct support_runner *runner, int patience_ms)
+static bool receive(struct support_runner *runner, int timeout_ms)
 {
     const struct frame heartbeat = {.kind = FRAME_HEARTBEAT};
-    uint64_t until_ms = clock_now_ms() + (uint64_t)patience_ms;
+    uint64_t until_ms = clock_now_ms() + (uint64_t)timeout_ms;
     close_got(runner);
     for (;;) {
         struct pollfd ready = {.fd = runner->link.fd, .events = POLLIN};
@@ -246,33 +246,33 @@ static bool receive(struct support_runner *runner, int patience_ms)
 
 const struct frame *support_runner_wait(struct support_runner *runner, unsigned kinds)
 {
-    uint64_t until_ms = clock_now_ms() + PATIENCE_MS;
+    uint64_t until_ms = clock_now_ms() + TIMEOUT_MS;
     bool is_unread = runner->is_unread;
     runner->is_unread = false;
     if (is_unread && kinds & 1u << runner->got.frame.kind)
         return &runner->got.frame;
-    while (clock_now_ms() < until_ms && receive(runner, PATIENCE_MS))
+    while (clock_now_ms() < until_ms && receive(runner, TIMEOUT_MS))
         if (kinds & 1u << runner->got.frame.kind)
             return &runner->got.frame;
-    must(false, "the runner does not say what is waited for");
+    must(false, "timed out waiting for a frame from the runner");
     return NULL;
 }
 
-bool support_runner_came(struct support_runner *runner, unsigned kinds)
+bool support_runner_saw(struct support_runner *runner, unsigned kinds)
 {
-    const struct frame question = {.kind = FRAME_ZONE_WANT, .zone = "local"};
-    bool came = false;
-    support_runner_send(runner, &question);
-    while (receive(runner, PATIENCE_MS) && runner->got.frame.kind != FRAME_ZONE)
-        came |= (kinds & 1u << runner->got.frame.kind) != 0;
-    return came;
+    const struct frame request = {.kind = FRAME_ZONE_REQUEST, .zone = "local"};
+    bool seen = false;
+    support_runner_send(runner, &request);
+    while (receive(runner, TIMEOUT_MS) && runner->got.frame.kind != FRAME_ZONE)
+        seen |= (kinds & 1u << runner->got.frame.kind) != 0;
+    return seen;
 }
 
 bool support_runner_feed(struct support_runner *runner, struct bytes envelope)
 {
     const struct frame frame = {.kind = FRAME_RECORD, .data = envelope};
     support_runner_send(runner, &frame);
-    return support_runner_wait(runner, 1u << FRAME_FLOOR)->ok;
+    return support_runner_wait(runner, 1u << FRAME_RECORD_ACK)->ok;
 }
 
 struct hash support_runner_define(struct support_runner *runner, const struct envelope_signer *signer,
@@ -332,9 +332,9 @@ struct run_id support_runner_run(struct support_runner *runner, const struct fra
     const struct frame *frame = support_runner_try(runner, start);
     runner->is_unread = frame->kind == FRAME_ENDED && (frame->exit_code >= 0 || frame->signal);
     if (frame->kind != FRAME_STARTED && !runner->is_unread)
-        fprintf(stderr, "not started but %d: rule %d: %s\n", (int)frame->kind, frame->rule,
+        fprintf(stderr, "expected STARTED, got frame %d: rule %d: %s\n", (int)frame->kind, frame->rule,
                 reason_text(frame->reason).text);
-    must(frame->kind == FRAME_STARTED || runner->is_unread, "it did not start");
+    must(frame->kind == FRAME_STARTED || runner->is_unread, "the run did not start");
     return frame->run;
 }
 
@@ -343,10 +343,10 @@ struct buffer support_runner_output(struct support_runner *runner)
     struct buffer output = {0};
     uint8_t chunk[4096];
     int fd = runner->got.descriptors[0];
-    must(runner->got.descriptor_count == 2, "no pipes came");
+    must(runner->got.descriptor_count == 2, "the frame carried no output pipes");
     for (;;) {
         struct pollfd ready = {.fd = fd, .events = POLLIN};
-        must(poll(&ready, 1, PATIENCE_MS) == 1, "the pipe stays open");
+        must(poll(&ready, 1, TIMEOUT_MS) == 1, "timed out reading the output pipe");
         ssize_t size = read(fd, chunk, sizeof chunk);
         if (size <= 0)
             break;

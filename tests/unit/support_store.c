@@ -63,7 +63,7 @@ void support_store_wait(struct support_store *fixture, struct event *ret_event)
     while (!store_next(fixture->store, ret_event)) {
         struct pollfd waited = {.fd = store_descriptor(fixture->store), .events = POLLIN};
         if (poll(&waited, 1, 600000) != 1)
-            fail_msg("the store said nothing for ten minutes");
+            fail_msg("no event from the store for ten minutes");
     }
     if (ret_event->kind == EVENT_STORAGE)
         fixture->storage = ret_event->is.storage;
@@ -86,7 +86,7 @@ void support_store_settle(struct support_store *fixture)
         support_store_wait(fixture, &event);
 }
 
-static void note_text(struct support_rows *rows, const struct event_row *row)
+static void copy_row_text(struct support_rows *rows, const struct event_row *row)
 {
     char *text = rows->text[rows->count];
     struct bytes from = {0};
@@ -109,7 +109,7 @@ static void add_row(struct support_rows *rows, const struct event_row *row)
         rows->text = base_resize(rows->text, rows->capacity, sizeof *rows->text);
     }
     rows->rows[rows->count] = *row;
-    note_text(rows, row);
+    copy_row_text(rows, row);
     rows->count++;
 }
 
@@ -129,8 +129,8 @@ void support_store_gather(struct support_store *fixture, uint64_t number, struct
     *ret_rows = rows;
 }
 
-void support_store_ask(struct support_store *fixture, const struct effect_query *query,
-                       struct support_rows *ret_rows)
+void support_store_query(struct support_store *fixture, const struct effect_query *query,
+                         struct support_rows *ret_rows)
 {
     store_query(fixture->store, query);
     support_store_gather(fixture, query->query, ret_rows);

@@ -27,15 +27,15 @@ void support_revocation_init(struct support_revocation *revocation, uint8_t numb
 void support_revocation_keep(struct support_revocation *revocation, struct bytes bytes, const struct hash *id)
 {
     struct envelope envelope;
-    struct table_record_reading reading;
+    struct table_record_fields fields;
     struct arena arena = {0};
     const struct node_id revoked = node_id_of(&revocation->entry.revoke.key);
     int outcome = envelope_parse(bytes, &envelope);
     arena_allow(&arena, envelope.body.size);
-    outcome = outcome ? outcome : table_record_read(&envelope, &arena, &reading);
+    outcome = outcome ? outcome : table_record_read(&envelope, &arena, &fields);
     assert(outcome == 0);
     arena_deinit(&arena);
-    if (node_id_equal(&envelope.signer, &revoked) && reading.stamp <= revocation->entry.revoke.stamp)
+    if (node_id_equal(&envelope.signer, &revoked) && fields.stamp <= revocation->entry.revoke.stamp)
         revocation->keep[revocation->entry.revoke.keep_count++] = support_prefix(id);
 }
 

@@ -11,7 +11,7 @@ struct machine {
     const struct textbook_workload *load;
     struct textbook_outcome *outcome;
     int now, idle_slots, done_count;
-    struct list ready, running; // each as they joined it
+    struct list ready, running; // both in order of insertion
     struct process {
         int left, quantum_left, ran_until;
     } of[TEXTBOOK_JOB_COUNT_MAX];
@@ -22,7 +22,7 @@ static void put(struct list *list, int job)
     list->jobs[list->count++] = job;
 }
 
-static int take(struct list *list, int at)
+static int remove_at(struct list *list, int at)
 {
     int job = list->jobs[at];
     for (list->count--; at < list->count; at++)
@@ -30,19 +30,19 @@ static int take(struct list *list, int at)
     return job;
 }
 
-// Points of priority, times the step: waiting is worth a share of a point in every tick.
+// Returns the effective priority times the ageing step, which grows by one per tick since arrival.
 static int urgency_of(const struct machine *machine, const struct textbook_job *job)
 {
     return job->priority * machine->load->span + machine->now - job->arrival;
 }
 
-// The sum of its shares, times slots and memory of the machine: no division, no rounding.
+// Returns the sum of the job's resource shares, scaled by slots * memory to avoid division and rounding.
 static long long demand_of(const struct textbook_workload *load, const struct textbook_job *job)
 {
     return (long long)(1 + job->extra_slots) * load->memory + (long long)job->memory * load->slots;
 }
 
-// Strictly, by the rule alone.
+// Returns true if job `one` strictly precedes `other` under the rule, without tie-breaking.
 static bool is_better(const struct machine *machine, int one, int other)
 {
     const struct textbook_workload *load = machine->load;
@@ -87,7 +87,7 @@ static bool may_preempt(const struct textbook_workload *load, int job)
 
 static int leave_processor(struct machine *machine, int at)
 {
-    int job = take(&machine->running, at);
+    int job = remove_at(&machine->running, at);
     machine->idle_slots += 1 + machine->load->jobs[job].extra_slots;
     return job;
 }
@@ -100,11 +100,11 @@ static void dispatch(struct machine *machine)
             return;
         machine->idle_slots -= 1 + machine->load->jobs[job].extra_slots;
         machine->of[job].quantum_left = machine->load->span;
-        put(&machine->running, take(&machine->ready, at));
+        put(&machine->running, remove_at(&machine->ready, at));
     }
 }
 
-// With nobody left to wait, a job keeps its processor for a new quantum.
+// Preempts the jobs whose quantum has ended. If no job is waiting, the running one gets a new quantum.
 static void end_quanta(struct machine *machine)
 {
     for (int at = 0; at < machine->running.count; at++) {
@@ -131,7 +131,7 @@ static bool preempt_the_worst(struct machine *machine)
     return true;
 }
 
-static void note_turn(struct machine *machine, int job)
+static void record_turn(struct machine *machine, int job)
 {
     struct textbook_outcome *outcome = machine->outcome;
     assert(outcome->turn_count < TEXTBOOK_TURN_COUNT_MAX);
@@ -148,7 +148,7 @@ static void tick(struct machine *machine)
         int job = machine->running.jobs[at];
         struct process *process = &machine->of[job];
         if (process->ran_until != machine->now)
-            note_turn(machine, job);
+            record_turn(machine, job);
         process->ran_until = machine->now + 1;
         process->quantum_left--;
         if (--process->left)

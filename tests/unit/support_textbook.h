@@ -1,7 +1,7 @@
-// support_textbook.h - the disciplines as a course on operating systems has them: a ready list, processors,
-// and a clock that goes tick by tick. It shares no code with the queue, and is too simple to be wrong.
+// support_textbook.h - a reference scheduler as in an operating systems textbook: a ready list, processors
+// and a clock that advances tick by tick. It shares no code with the run queue.
 //
-// Where the books leave a tie open it follows queue.h and discipline.h.
+// Where textbooks leave ties open, it follows queue.h and discipline.h.
 #ifndef TESTS_UNIT_SUPPORT_TEXTBOOK_H
 #define TESTS_UNIT_SUPPORT_TEXTBOOK_H
 
@@ -18,21 +18,21 @@ enum textbook_rule {
     TEXTBOOK_WEIGHTED,
 };
 
-enum textbook_consent { TEXTBOOK_UNSAID, TEXTBOOK_MAY_PREEMPT, TEXTBOOK_NEVER_PREEMPT };
+enum textbook_consent { TEXTBOOK_DEFAULT, TEXTBOOK_MAY_PREEMPT, TEXTBOOK_NEVER_PREEMPT };
 
 struct textbook_job { // times are in ticks
     int arrival, burst, priority;
     enum textbook_consent consent;
-    int extra_slots; // beyond the first; only where nothing is preempted
-    int memory;      // there is enough for all at once: it only weighs
+    int extra_slots; // slots beyond the first; only for workloads without preemption
+    int memory;      // affects only the weighted rank; memory never runs out
 };
 
 struct textbook_workload {
     enum textbook_rule rule;
-    int span; // the quantum, or the step of ageing
+    int span; // the round-robin quantum, or the ageing step
     int slots, memory;
     int count;
-    struct textbook_job jobs[TEXTBOOK_JOB_COUNT_MAX]; // by arrival
+    struct textbook_job jobs[TEXTBOOK_JOB_COUNT_MAX]; // sorted by arrival
 };
 
 struct textbook_outcome {
@@ -40,7 +40,7 @@ struct textbook_outcome {
         int start, waiting, turnaround;
     } of[TEXTBOOK_JOB_COUNT_MAX];
     int turn_count;
-    struct textbook_turn { // a job that did not run in the tick before gets a processor
+    struct textbook_turn { // records that a job got a processor that it did not have in the previous tick
         int job, at;
     } turns[TEXTBOOK_TURN_COUNT_MAX];
 };

@@ -12,12 +12,12 @@
 
 enum { SECTOR_SIZE = 512, FILE_COUNT_MAX = 8 };
 
-enum happening_kind { WRITE, TRUNCATE, SYNC, REMOVE, MARK };
+enum op_kind { WRITE, TRUNCATE, SYNC, REMOVE, MARK };
 
-struct happening {
-    enum happening_kind kind;
-    size_t file;       // index in names
-    uint64_t offset;   // TRUNCATE: the size; MARK: the number
+struct op {
+    enum op_kind kind;
+    size_t file;       // index into `names`
+    uint64_t offset;   // file offset; the new size for TRUNCATE, the ticket for MARK
     struct bytes data; // owned
 };
 
@@ -25,16 +25,16 @@ struct recorded_file {
     sqlite3_file base;
     size_t file;
     bool is_recorded;
-    sqlite3_file *real; // right behind this struct
+    sqlite3_file *real; // allocated directly after this struct
 };
 
 struct support_vfs_faults support_vfs_faults;
 
 static struct {
     pthread_mutex_t lock;
-    struct happening *happenings;
+    struct op *ops;
     size_t count, capacity;
-    char names[FILE_COUNT_MAX][64]; // without directory
+    char names[FILE_COUNT_MAX][64]; // base names of the files
     size_t name_count;
     sqlite3_vfs *real;
     sqlite3_vfs own;
@@ -53,10 +53,10 @@ static size_t index_of(const char *path)
     return tape.name_count++;
 }
 
-static void note(enum happening_kind kind, size_t file, uint64_t offset, struct bytes data)
+static void record_op(enum op_kind kind, size_t file, uint64_t offset, struct bytes data)
 {
     pthread_mutex_lock(&tape.lock);
-    *APPEND(tape.happenings, tape.count, tape.capacity) = (struct happening){
+    *APPEND(tape.ops, tape.count, tape.capacity) = (struct op){
         .kind = kind,
         .file = file,
         .offset = offset,
@@ -87,14 +87,14 @@ static int file_write(sqlite3_file *file, const void *data, int size, sqlite3_in
     sqlite3_file *real = recorded(file)->real;
     if (support_vfs_faults.write_fails)
         return SQLITE_IOERR_WRITE;
-    note(WRITE, recorded(file)->file, (uint64_t)offset, bytes_of(data, (size_t)size));
+    record_op(WRITE, recorded(file)->file, (uint64_t)offset, bytes_of(data, (size_t)size));
     return real->pMethods->xWrite(real, data, size, offset);
 }
 
 static int file_truncate(sqlite3_file *file, sqlite3_int64 size)
 {
     sqlite3_file *real = recorded(file)->real;
-    note(TRUNCATE, recorded(file)->file, (uint64_t)size, (struct bytes){0});
+    record_op(TRUNCATE, recorded(file)->file, (uint64_t)size, (struct bytes){0});
     return real->pMethods->xTruncate(real, size);
 }
 
@@ -102,11 +102,11 @@ static int file_sync(sqlite3_file *file, int flags)
 {
     sqlite3_file *real = recorded(file)->real;
     (void)flags;
-    (void)real; // the page cache outlives this process; only the replay loses power
+    (void)real; // no real sync is needed, because power failures are only simulated
     const char *failing = support_vfs_faults.sync_fails;
     if (failing && (!*failing || strcmp(failing, tape.names[recorded(file)->file]) == 0))
         return SQLITE_IOERR_FSYNC;
-    note(SYNC, recorded(file)->file, 0, (struct bytes){0});
+    record_op(SYNC, recorded(file)->file, 0, (struct bytes){0});
     return SQLITE_OK;
 }
 
@@ -152,7 +152,7 @@ static int file_characteristics(sqlite3_file *file)
     return real->pMethods->xDeviceCharacteristics(real);
 }
 
-// Version 1: no shared memory, so SQLite keeps the log's index in its own.
+// Version 1 has no shared-memory methods, so SQLite keeps the WAL index on the heap.
 static const sqlite3_io_methods methods = {
     .iVersion = 1,
     .xClose = file_close,
@@ -191,7 +191,7 @@ static int vfs_delete(sqlite3_vfs *vfs, const char *name, int sync_directory)
     pthread_mutex_lock(&tape.lock);
     size_t file = index_of(name);
     pthread_mutex_unlock(&tape.lock);
-    note(REMOVE, file, 0, (struct bytes){0});
+    record_op(REMOVE, file, 0, (struct bytes){0});
     return tape.real->xDelete(tape.real, name, 0);
 }
 
@@ -224,15 +224,15 @@ static void free_data(struct bytes data)
 void support_vfs_clear(void)
 {
     for (size_t i = 0; i < tape.count; i++)
-        free_data(tape.happenings[i].data);
-    free(tape.happenings);
-    tape.happenings = NULL;
+        free_data(tape.ops[i].data);
+    free(tape.ops);
+    tape.ops = NULL;
     tape.count = tape.capacity = tape.name_count = 0;
 }
 
 void support_vfs_mark(uint64_t number)
 {
-    note(MARK, 0, number, (struct bytes){0});
+    record_op(MARK, 0, number, (struct bytes){0});
 }
 
 size_t support_vfs_count(void)
@@ -240,7 +240,7 @@ size_t support_vfs_count(void)
     return tape.count;
 }
 
-struct image { // of one file
+struct image { // simulated content of one file
     struct buffer content;
     bool exists;
 };
@@ -252,34 +252,35 @@ static void resize(struct image *image, size_t size)
     image->content.size = size;
 }
 
-static void apply(struct image *image, const struct happening *happening, size_t size)
+static void apply(struct image *image, const struct op *op, size_t size)
 {
-    image->exists = happening->kind != REMOVE;
-    if (happening->kind == REMOVE)
+    image->exists = op->kind != REMOVE;
+    if (op->kind == REMOVE)
         resize(image, 0);
-    if (happening->kind == TRUNCATE)
-        resize(image, (size_t)happening->offset);
-    if (happening->kind != WRITE || !size)
+    if (op->kind == TRUNCATE)
+        resize(image, (size_t)op->offset);
+    if (op->kind != WRITE || !size)
         return;
-    size_t end = (size_t)happening->offset + size;
+    size_t end = (size_t)op->offset + size;
     if (image->content.size < end)
         resize(image, end);
-    memcpy(image->content.data + happening->offset, happening->data.data, size);
+    memcpy(image->content.data + op->offset, op->data.data, size);
 }
 
-static bool changes(const struct happening *happening, size_t file)
+static bool changes(const struct op *op, size_t file)
 {
-    return happening->file == file && happening->kind != SYNC && happening->kind != MARK;
+    return op->file == file && op->kind != SYNC && op->kind != MARK;
 }
 
-// Whether this is the first sync of a new journal or log: then SQLite's own VFS syncs the directory too.
+// Returns true if this is the first sync of a new journal or WAL, when SQLite's default VFS also syncs the
+// directory.
 static bool syncs_directory(size_t index)
 {
-    size_t file = tape.happenings[index].file;
-    if (tape.happenings[index].kind != SYNC || !strchr(tape.names[file], '-'))
+    size_t file = tape.ops[index].file;
+    if (tape.ops[index].kind != SYNC || !strchr(tape.names[file], '-'))
         return false;
     for (size_t i = index; i > 0; i--) {
-        const struct happening *before = &tape.happenings[i - 1];
+        const struct op *before = &tape.ops[i - 1];
         if (before->file == file && before->kind == SYNC)
             return false;
         if (before->file == file && before->kind == REMOVE)
@@ -288,23 +289,24 @@ static bool syncs_directory(size_t index)
     return true;
 }
 
-// Everything noted for `file` before this is durable when power goes after the first `count` things.
+// Returns the index before which all operations on `file` are durable, if power fails after `count`
+// operations.
 static size_t synced_until(size_t file, size_t count)
 {
     bool directory = false;
     for (size_t i = count; !support_vfs_faults.sync_lies && i > 0; i--) {
-        const struct happening *happening = &tape.happenings[i - 1];
+        const struct op *op = &tape.ops[i - 1];
         directory = directory || syncs_directory(i - 1);
-        if (happening->file == file && (happening->kind == SYNC || (happening->kind == REMOVE && directory)))
+        if (op->file == file && (op->kind == SYNC || (op->kind == REMOVE && directory)))
             return i;
     }
     return 0;
 }
 
-static void lose(struct image *image, const struct happening *happening, enum support_vfs_loss loss,
-                 bool is_last, uint64_t *random)
+static void apply_unsynced(struct image *image, const struct op *op, enum support_vfs_loss loss, bool is_last,
+                           uint64_t *random)
 {
-    size_t size = happening->data.size;
+    size_t size = op->data.size;
     size_t half = size / 2 / SECTOR_SIZE * SECTOR_SIZE;
     if (loss == SUPPORT_VFS_DROP)
         return;
@@ -317,7 +319,7 @@ static void lose(struct image *image, const struct happening *happening, enum su
         if (fate == 1)
             size = half;
     }
-    apply(image, happening, size);
+    apply(image, op, size);
 }
 
 static void restore(size_t file, size_t count, enum support_vfs_loss loss, uint64_t *random,
@@ -326,15 +328,15 @@ static void restore(size_t file, size_t count, enum support_vfs_loss loss, uint6
     struct image image = {0};
     size_t synced = synced_until(file, count);
     size_t last = count;
-    while (last > 0 && !changes(&tape.happenings[last - 1], file))
+    while (last > 0 && !changes(&tape.ops[last - 1], file))
         last--;
     for (size_t i = 0; i < count; i++) {
-        if (!changes(&tape.happenings[i], file))
+        if (!changes(&tape.ops[i], file))
             continue;
         if (i < synced)
-            apply(&image, &tape.happenings[i], tape.happenings[i].data.size);
+            apply(&image, &tape.ops[i], tape.ops[i].data.size);
         else
-            lose(&image, &tape.happenings[i], loss, i + 1 == last, random);
+            apply_unsynced(&image, &tape.ops[i], loss, i + 1 == last, random);
     }
     *ret_image = image;
 }
@@ -357,8 +359,8 @@ uint64_t support_vfs_replay(size_t count, enum support_vfs_loss loss, uint64_t s
     uint64_t random = seed;
     uint64_t marked = 0;
     for (size_t i = 0; i < count; i++)
-        if (tape.happenings[i].kind == MARK)
-            marked = tape.happenings[i].offset;
+        if (tape.ops[i].kind == MARK)
+            marked = tape.ops[i].offset;
     for (size_t file = 0; file < tape.name_count; file++) {
         struct image image;
         restore(file, count, loss, &random, &image);

@@ -1,9 +1,8 @@
-// support_vfs.h - a file system for SQLite that writes down every write and sync, to replay power cuts.
+// support_vfs.h - a SQLite VFS that records every write and sync, to simulate power failures.
 //
-// It passes everything on to the platform's. What it noted can be replayed up to any point, with what
-// was not synced at that point dropped, kept, torn or applied in part: what a disk may do at a power cut.
-// Removals are durable with the first sync of a later journal or log: SQLite's own VFS syncs the
-// directory then.
+// It forwards I/O to the default VFS. The recording can be replayed up to any point, with unsynced writes
+// dropped, kept, torn or partly applied. A deletion becomes durable with the first sync of a later journal or
+// WAL, when SQLite's default VFS syncs the directory.
 #ifndef TESTS_UNIT_SUPPORT_VFS_H
 #define TESTS_UNIT_SUPPORT_VFS_H
 
@@ -14,29 +13,29 @@
 #define SUPPORT_VFS_NAME "recording"
 
 enum support_vfs_loss {
-    SUPPORT_VFS_DROP, // nothing unsynced reaches the disk
-    SUPPORT_VFS_KEEP, // all of it
-    SUPPORT_VFS_TORN, // all, but the last write of each file only to its half
-    SUPPORT_VFS_PART, // any part, in sectors, by `seed`
+    SUPPORT_VFS_DROP, // no unsynced write reaches the disk
+    SUPPORT_VFS_KEEP, // all unsynced writes reach the disk
+    SUPPORT_VFS_TORN, // like KEEP, but each file's last write is cut in half
+    SUPPORT_VFS_PART, // each unsynced write is dropped, halved or kept, depending on `seed`
     SUPPORT_VFS_LOSS_COUNT,
 };
 
-struct support_vfs_faults { // changed while nothing writes
-    const char *sync_fails; // of the file so named, "" of every one, NULL of none
+struct support_vfs_faults { // change these only while no write is in progress
+    const char *sync_fails; // name of the file whose syncs fail; "" for all files, NULL for none
     bool write_fails;
-    bool sync_lies; // the replay takes no sync for real
+    bool sync_lies; // the replay ignores all syncs
 };
 
 extern struct support_vfs_faults support_vfs_faults;
 
 void support_vfs_register(void);
-void support_vfs_clear(void); // forgets what was noted
-// Notes that everything up to `number` was acknowledged.
+void support_vfs_clear(void); // discards the recording
+// Records that all writes up to ticket `number` were acknowledged.
 void support_vfs_mark(uint64_t number);
 
-size_t support_vfs_count(void); // of what was noted: points at which power can go
-// Writes the files into `directory` as a cut after the first `count` things noted may leave them.
-// Returns the highest number marked before.
+size_t support_vfs_count(void); // number of recorded operations
+// Writes the files to `directory` as a power failure after `count` operations could leave them. Returns the
+// last ticket marked before that point.
 uint64_t support_vfs_replay(size_t count, enum support_vfs_loss loss, uint64_t seed, const char *directory);
 
 #endif

@@ -154,7 +154,7 @@ static void answer_job(const struct support_world *world, int socket, const stru
     end(socket, is_absent ? 4 : 0, is_absent ? "there is no such job" : "");
 }
 
-// What is put goes to a file, for the test to look at.
+// Handles a PUT request by appending its records to a file that the test can inspect.
 static void answer_put(const struct support_world *world, int socket, const struct control_request *request)
 {
     for (size_t i = 0; i < request->record_count; i++) {
@@ -211,12 +211,12 @@ static void serve_client(const struct support_world *world, int socket)
         if (!message || recv(socket, message, size, MSG_WAITALL) != (ssize_t)size ||
             control_request_decode(bytes_of(message, size), &arena, &request) || world->agent.is_silent)
             _exit(1);
-        bool is_gone = ++*world->agent.asked_count == world->agent.gone_at;
-        if (!is_gone)
+        bool is_dropped = ++*world->agent.request_count == world->agent.drop_at;
+        if (!is_dropped)
             answer(world, socket, &request);
         arena_deinit(&arena);
         free(message);
-        if (is_gone)
+        if (is_dropped)
             return;
     }
 }
@@ -235,7 +235,7 @@ static void start_agent(struct support_world *world)
         signal(SIGCHLD, SIG_IGN);
         for (;;) {
             int socket = accept(listening, NULL, NULL);
-            if (fork() == 0) { // a command may have two connections
+            if (fork() == 0) { // one process per client, because a command may open two connections
                 prctl(PR_SET_PDEATHSIG, SIGKILL);
                 serve_client(world, socket);
                 _exit(0);
@@ -263,15 +263,15 @@ int support_world_run(struct support_world *world, const char *text)
         words[count++] = word;
     start_agent(world);
     fflush(stdout);
-    int nowhere = open("/dev/null", O_WRONLY | O_CLOEXEC);
-    dup2(nowhere, STDOUT_FILENO);
+    int null_fd = open("/dev/null", O_WRONLY | O_CLOEXEC);
+    dup2(null_fd, STDOUT_FILENO);
     if (!getenv("SHOW_ERRORS"))
-        dup2(nowhere, STDERR_FILENO);
+        dup2(null_fd, STDERR_FILENO);
     int status = command_main(count, words);
     fflush(stdout);
     dup2(out, STDOUT_FILENO);
     dup2(err, STDERR_FILENO);
-    close(nowhere);
+    close(null_fd);
     close(out);
     close(err);
     stop_agent(world);
@@ -307,8 +307,8 @@ int support_world_set_up(void **state)
     keystore_generate(KEYSTORE_ROOT, "root", &world->root);
     keystore_generate(KEYSTORE_OPERATOR, "anna", &world->operator_);
     keystore_generate(KEYSTORE_OPERATOR, "stranger", &world->stranger);
-    world->agent.asked_count = mmap(NULL, sizeof *world->agent.asked_count, PROT_READ | PROT_WRITE,
-                                    MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+    world->agent.request_count = mmap(NULL, sizeof *world->agent.request_count, PROT_READ | PROT_WRITE,
+                                      MAP_SHARED | MAP_ANONYMOUS, -1, 0);
     support_world_genesis(world, &world->agent.authority[0]);
     support_world_operator(world, &world->operator_, "*", &world->agent.authority[1]);
     world->agent.authority_count = 2;
@@ -335,7 +335,7 @@ int support_world_tear_down(void **state)
     buffer_deinit(&world->agent.definition);
     buffer_deinit(&world->agent.conflict);
     buffer_deinit(&world->agent.pause);
-    munmap(world->agent.asked_count, sizeof *world->agent.asked_count);
+    munmap(world->agent.request_count, sizeof *world->agent.request_count);
     free(world);
     return status;
 }

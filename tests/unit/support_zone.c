@@ -13,9 +13,9 @@ bool support_zone_read(const char *name, struct buffer *out)
     size_t size;
     while ((size = fread(chunk, 1, sizeof chunk, file)) > 0)
         buffer_add(out, chunk, size);
-    bool is_whole = !ferror(file);
+    bool ok = !ferror(file);
     fclose(file);
-    return is_whole;
+    return ok;
 }
 
 struct zone *support_zone(const char *name)

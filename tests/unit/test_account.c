@@ -1,5 +1,6 @@
-// test_account.c - a name service that does not answer holds up its own users only. This program has a
-// getpwnam_r in front of the C library's, which keeps whoever asks for the user "far" waiting.
+// test_account.c - tests that a hung name service lookup delays only the user being looked up.
+//
+// This program interposes getpwnam_r() with a version that blocks on lookups of the user "far".
 #include "node/io/runner/exec/account.h"
 #include "proto/reason.h"
 
@@ -30,7 +31,7 @@ int getpwnam_r(const char *name, struct passwd *entry, char *memory, size_t size
     return error;
 }
 
-static const struct account *find_soon(struct account_cache *cache, const char *name, uint64_t now_ms)
+static const struct account *wait_for_account(struct account_cache *cache, const char *name, uint64_t now_ms)
 {
     const struct timespec moment = {.tv_nsec = 1000000};
     const struct account *account;
@@ -39,33 +40,33 @@ static const struct account *find_soon(struct account_cache *cache, const char *
     return account;
 }
 
-static void others_are_found_while_one_is_waited_for(void **state)
+static void hung_lookup_does_not_block_other_users(void **state)
 {
     struct account_cache cache = {0};
     (void)state;
     assert_null(account_find(&cache, "far", 1));
-    assert_int_equal(cache.why, REASON_USER_LOOKUP_TIMEOUT);
-    assert_true(cache.is_late);
-    assert_null(account_find(&cache, "far", 1 + ACCOUNT_SILENT_MS));
-    assert_false(cache.is_late);
+    assert_int_equal(cache.error, REASON_USER_LOOKUP_TIMEOUT);
+    assert_true(cache.is_pending);
+    assert_null(account_find(&cache, "far", 1 + ACCOUNT_TIMEOUT_MS));
+    assert_false(cache.is_pending);
     assert_int_equal(account_find(&cache, "root", 1)->user, 0);
     assert_null(account_find(&cache, "no-such-user", 1));
-    assert_int_equal(cache.why, REASON_USER_UNKNOWN);
+    assert_int_equal(cache.error, REASON_USER_UNKNOWN);
     sem_post(&may_answer);
-    assert_string_equal(find_soon(&cache, "far", 2)->name, "far");
+    assert_string_equal(wait_for_account(&cache, "far", 2)->name, "far");
     account_cache_deinit(&cache);
 }
 
-static void the_last_answer_counts_until_there_is_a_newer_one(void **state)
+static void cached_account_is_used_during_refresh(void **state)
 {
     struct account_cache cache = {0};
     (void)state;
     sem_post(&may_answer);
-    find_soon(&cache, "far", 1);
+    wait_for_account(&cache, "far", 1);
     const struct account *later = account_find(&cache, "far", ACCOUNT_AGE_MS + 1);
     assert_non_null(later);
     assert_string_equal(later->name, "far");
-    account_cache_deinit(&cache); // while somebody still asks
+    account_cache_deinit(&cache); // a refresh is still in progress
     sem_post(&may_answer);
     sem_wait(&has_answered);
 }
@@ -73,8 +74,8 @@ static void the_last_answer_counts_until_there_is_a_newer_one(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(others_are_found_while_one_is_waited_for),
-        cmocka_unit_test(the_last_answer_counts_until_there_is_a_newer_one),
+        cmocka_unit_test(hung_lookup_does_not_block_other_users),
+        cmocka_unit_test(cached_account_is_used_during_refresh),
     };
     sem_init(&may_answer, 0, 0);
     sem_init(&has_answered, 0, 0);

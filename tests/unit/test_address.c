@@ -1,4 +1,4 @@
-// test_address.c - numeric addresses: read what people write, write what RFC 5952 asks for.
+// test_address.c - parsing numeric addresses, and printing them as RFC 5952 requires.
 #include "proto/address.h"
 
 #include <setjmp.h>
@@ -32,9 +32,10 @@ static void addresses_are_read_and_written(void **state)
         {"1::8", "[1::8]:77"},
         {"1:2:3:4:5:6:7::", "[1:2:3:4:5:6:7:0]:77"},
         {"::2:3:4:5:6:7:8", "[0:2:3:4:5:6:7:8]:77"},
-        {"2001:db8:0:0:1:0:0:1", "[2001:db8::1:0:0:1]:77"},    // the first of two runs as long
-        {"2001:0:0:1:0:0:0:1", "[2001:0:0:1::1]:77"},          // the longer run
-        {"2001:db8:0:1:1:1:1:1", "[2001:db8:0:1:1:1:1:1]:77"}, // a lone zero stays
+        // Of two equally long zero runs, the first is compressed
+        {"2001:db8:0:0:1:0:0:1", "[2001:db8::1:0:0:1]:77"},
+        {"2001:0:0:1:0:0:0:1", "[2001:0:0:1::1]:77"},          // the longer zero run is compressed
+        {"2001:db8:0:1:1:1:1:1", "[2001:db8:0:1:1:1:1:1]:77"}, // a single zero group is not compressed
         {"fe80::", "[fe80::]:77"},
         {"::ffff:192.0.2.1", "[::ffff:192.0.2.1]:77"},
         {"::ffff:c000:201", "[::ffff:192.0.2.1]:77"},
@@ -51,7 +52,7 @@ static void addresses_are_read_and_written(void **state)
     }
 }
 
-static void what_is_no_address_is_refused(void **state)
+static void invalid_addresses_are_rejected(void **state)
 {
     (void)state;
     static const char *const bad[] = {
@@ -114,14 +115,14 @@ static void what_is_no_address_is_refused(void **state)
     }
 }
 
-// The C library is the oracle here; the layer below node/io may not call it.
+// Uses the C library as the oracle. Product code below node/io may not call it.
 static void ipv6_agrees_with_the_c_library(void **state)
 {
     (void)state;
     uint64_t random = 5289;
     for (int i = 0; i < 20000; i++) {
         struct address address = {.ip_size = 16, .port = 1}, again;
-        for (size_t j = 0; j < 16; j += 2) { // many zero groups
+        for (size_t j = 0; j < 16; j += 2) { // biased towards zero groups
             uint64_t number = support_random(&random);
             address.ip[j] = number & 3 ? 0 : (uint8_t)(number >> 8);
             address.ip[j + 1] = number & 12 ? 0 : (uint8_t)(number >> 16);
@@ -131,7 +132,7 @@ static void ipv6_agrees_with_the_c_library(void **state)
         address_print(&address, printed);
         assert_true(address_parse(printed, 0, &again) && address_equal(&address, &again));
         if (memcmp(address.ip, zero, sizeof zero) == 0)
-            continue; // the library writes ::1.2.3.4, a form RFC 5952 leaves to known prefixes
+            continue; // libc prints ::1.2.3.4, which RFC 5952 reserves for known prefixes
         inet_ntop(AF_INET6, address.ip, theirs, sizeof theirs);
         snprintf(wanted, sizeof wanted, "[%s]:1", theirs);
         assert_string_equal(printed, wanted);
@@ -161,7 +162,7 @@ static void parsing_agrees_with_the_c_library(void **state)
     assert_true(accepted > 1000);
 }
 
-static void equal_means_all_of_it(void **state)
+static void equality_compares_family_ip_and_port(void **state)
 {
     (void)state;
     struct address a, b;
@@ -188,7 +189,7 @@ static void unicast_reaches_one_machine(void **state)
         assert_true(address_parse(many[i], 1, &address) && !address_is_unicast(&address));
 }
 
-static void no_address_is_none(void **state)
+static void empty_address_prints_as_none(void **state)
 {
     (void)state;
     char printed[ADDRESS_TEXT_ROOM];
@@ -200,12 +201,12 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(addresses_are_read_and_written),
-        cmocka_unit_test(what_is_no_address_is_refused),
+        cmocka_unit_test(invalid_addresses_are_rejected),
         cmocka_unit_test(ipv6_agrees_with_the_c_library),
         cmocka_unit_test(parsing_agrees_with_the_c_library),
-        cmocka_unit_test(equal_means_all_of_it),
+        cmocka_unit_test(equality_compares_family_ip_and_port),
         cmocka_unit_test(unicast_reaches_one_machine),
-        cmocka_unit_test(no_address_is_none),
+        cmocka_unit_test(empty_address_prints_as_none),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,5 +1,4 @@
-// test_agent_dir.c - DIR: made with its modes, locked once, refused when others could get in; pin and keys in
-// it.
+// test_agent_dir.c - tests of the data directory: permissions, locking, and the pin and key files.
 #include "node/io/runner/disk/agent_dir.h"
 
 #include <errno.h>
@@ -58,7 +57,7 @@ static struct pin some_pin(void)
     return pin;
 }
 
-static void folders_have_the_narrow_modes(void **state)
+static void directories_have_restrictive_modes(void **state)
 {
     struct world *world = *state;
     assert_int_equal(mode_of(world, "."), 0711);
@@ -68,13 +67,13 @@ static void folders_have_the_narrow_modes(void **state)
     assert_int_equal(mode_of(world, "lock"), 0600);
 }
 
-static void a_second_agent_is_told_who_runs(void **state)
+static void second_agent_gets_pid_of_lock_holder(void **state)
 {
     struct world *world = *state;
     struct agent_dir second;
     char expected[64];
     assert_int_equal(agent_dir_open(&second, world->path), AGENT_DIR_LOCKED);
-    snprintf(expected, sizeof expected, "an agent (pid %ld) already runs on ", (long)getpid());
+    snprintf(expected, sizeof expected, "an agent (pid %ld) is already running in ", (long)getpid());
     assert_memory_equal(second.why, expected, strlen(expected));
     agent_dir_close(&second);
     agent_dir_close(&world->dir);
@@ -82,7 +81,7 @@ static void a_second_agent_is_told_who_runs(void **state)
     agent_dir_close(&second);
 }
 
-static void init_over_a_living_node_is_refused(void **state)
+static void init_over_existing_node_is_refused(void **state)
 {
     struct world *world = *state;
     struct pin pin = some_pin();
@@ -107,27 +106,27 @@ static void a_node_that_left_is_remembered_and_init_says_to_erase_it(void **stat
     assert_non_null(strstr(world->dir.why, "katydid leave --erase"));
 }
 
-static void init_after_an_attempt_that_left_no_pin_goes_on(void **state)
+static void init_succeeds_after_incomplete_attempt(void **state)
 {
     struct world *world = *state;
     agent_dir_close(&world->dir);
     assert_int_equal(agent_dir_create(&world->dir, world->path), 0);
 }
 
-static void a_folder_with_other_things_in_it_is_not_taken_over(void **state)
+static void non_empty_directory_is_refused(void **state)
 {
     struct world *world = *state;
     struct agent_dir dir;
     struct stat before, after;
     assert_int_equal(stat(world->top, &before), 0);
     assert_int_equal(agent_dir_create(&dir, world->top), AGENT_DIR_REFUSED);
-    assert_non_null(strstr(dir.why, "not an empty folder"));
+    assert_non_null(strstr(dir.why, "not an empty directory"));
     assert_int_equal(stat(world->top, &after), 0);
     assert_int_equal(before.st_mode, after.st_mode);
     agent_dir_close(&dir);
 }
 
-static void no_node_there_is_its_own_answer(void **state)
+static void missing_node_is_reported_as_absent(void **state)
 {
     struct world *world = *state;
     struct agent_dir dir;
@@ -135,7 +134,8 @@ static void no_node_there_is_its_own_answer(void **state)
     snprintf(path, sizeof path, "%s/none", world->top);
     assert_int_equal(agent_dir_open(&dir, path), AGENT_DIR_ABSENT);
     agent_dir_close(&dir);
-    assert_int_equal(agent_dir_open(&dir, world->top), AGENT_DIR_ABSENT); // 0755, which is not the trouble
+    // Reported as absent, although mode 0755 is also wrong
+    assert_int_equal(agent_dir_open(&dir, world->top), AGENT_DIR_ABSENT);
     agent_dir_close(&dir);
 }
 
@@ -145,11 +145,11 @@ static void wider_modes_are_refused_with_the_command_to_type(void **state)
     static const struct {
         const char *name, *command;
         unsigned wide, good;
-    } cases[] = {{"runner", "type chmod 700 ", 0750, 0700},
-                 {"net", "type chmod 700 ", 0705, 0700},
-                 {".", "type chmod 711 ", 0733, 0711},
-                 {".", "type chmod 711 ", 0755, 0711},
-                 {"net", "type chmod 700 ", 01700, 0700}};
+    } cases[] = {{"runner", "run chmod 700 ", 0750, 0700},
+                 {"net", "run chmod 700 ", 0705, 0700},
+                 {".", "run chmod 711 ", 0733, 0711},
+                 {".", "run chmod 711 ", 0755, 0711},
+                 {"net", "run chmod 700 ", 01700, 0700}};
     for (size_t i = 0; i < COUNT_OF(cases); i++) {
         assert_int_equal(fchmodat(world->dir.directory, cases[i].name, cases[i].wide, 0), 0);
         struct agent_dir second;
@@ -160,7 +160,7 @@ static void wider_modes_are_refused_with_the_command_to_type(void **state)
     }
 }
 
-static void a_link_in_place_of_a_folder_is_refused(void **state)
+static void symlinked_subdirectory_is_refused(void **state)
 {
     struct world *world = *state;
     struct agent_dir second;
@@ -180,7 +180,7 @@ static void a_foreign_owner_is_refused_with_the_command_to_type(void **state)
     }
     assert_int_equal(fchownat(world->dir.directory, "runner", 12345, 12345, 0), 0);
     assert_int_equal(agent_dir_open(&second, world->path), AGENT_DIR_REFUSED);
-    assert_non_null(strstr(second.why, "belongs to uid 12345: type chown -R 0 "));
+    assert_non_null(strstr(second.why, "is owned by uid 12345; run chown -R 0 "));
     agent_dir_close(&second);
 }
 
@@ -221,17 +221,16 @@ static void keys_are_private_and_read_back(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(folders_have_the_narrow_modes, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_second_agent_is_told_who_runs, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(init_over_a_living_node_is_refused, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(directories_have_restrictive_modes, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(second_agent_gets_pid_of_lock_holder, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(init_over_existing_node_is_refused, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_node_that_left_is_remembered_and_init_says_to_erase_it, set_up,
                                         tear_down),
-        cmocka_unit_test_setup_teardown(init_after_an_attempt_that_left_no_pin_goes_on, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_folder_with_other_things_in_it_is_not_taken_over, set_up,
-                                        tear_down),
-        cmocka_unit_test_setup_teardown(no_node_there_is_its_own_answer, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(init_succeeds_after_incomplete_attempt, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(non_empty_directory_is_refused, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(missing_node_is_reported_as_absent, set_up, tear_down),
         cmocka_unit_test_setup_teardown(wider_modes_are_refused_with_the_command_to_type, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_link_in_place_of_a_folder_is_refused, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(symlinked_subdirectory_is_refused, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_foreign_owner_is_refused_with_the_command_to_type, set_up,
                                         tear_down),
         cmocka_unit_test_setup_teardown(the_pin_is_read_back_and_a_damaged_one_refused, set_up, tear_down),

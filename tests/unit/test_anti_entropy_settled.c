@@ -1,4 +1,5 @@
-// test_anti_entropy_settled.c - of which jobs no keeper lacks anything, and who makes that doubtful again.
+// test_anti_entropy_settled.c - tests the set of jobs whose replicas are known to be in sync, and what
+// invalidates an entry.
 #include "node/core/replication/anti_entropy_settled.h"
 
 #include <setjmp.h>
@@ -15,24 +16,24 @@ static struct anti_entropy_settled_keepers keepers(const struct node_id *first, 
     return anti_entropy_settled_keepers_of(&rank, is_each);
 }
 
-static void who_keeps_a_job_counts_and_not_in_which_order(void **state)
+static void replica_sets_are_compared_ignoring_order(void **state)
 {
     (void)state;
     struct anti_entropy_settled settled = {0};
     const struct anti_entropy_settled_keepers one = keepers(&anna, &bert, false),
-                                              turned = keepers(&bert, &anna, false),
+                                              swapped = keepers(&bert, &anna, false),
                                               other = keepers(&anna, &carl, false);
     anti_entropy_settled_add(&settled, "main/a", &one);
-    assert_true(anti_entropy_settled_has(&settled, "main/a", &turned));
+    assert_true(anti_entropy_settled_has(&settled, "main/a", &swapped));
     assert_false(anti_entropy_settled_has(&settled, "main/a", &other));
     assert_false(anti_entropy_settled_has(&settled, "main/b", &one));
-    assert_false(anti_entropy_settled_forget_others(&settled, "main/a", &turned));
+    assert_false(anti_entropy_settled_forget_others(&settled, "main/a", &swapped));
     assert_true(anti_entropy_settled_forget_others(&settled, "main/a", &other));
     assert_int_equal(settled.count, 0);
     anti_entropy_settled_deinit(&settled);
 }
 
-static void a_job_settled_anew_is_settled_under_its_last_keepers(void **state)
+static void settling_again_replaces_the_replica_set(void **state)
 {
     (void)state;
     struct anti_entropy_settled settled = {0};
@@ -46,7 +47,7 @@ static void a_job_settled_anew_is_settled_under_its_last_keepers(void **state)
     anti_entropy_settled_deinit(&settled);
 }
 
-static void a_record_of_who_keeps_no_job_makes_it_doubtful(void **state)
+static void record_from_non_replica_invalidates_the_job(void **state)
 {
     (void)state;
     struct anti_entropy_settled settled = {0};
@@ -55,13 +56,14 @@ static void a_record_of_who_keeps_no_job_makes_it_doubtful(void **state)
     anti_entropy_settled_add(&settled, "main/a", &two);
     anti_entropy_settled_add(&settled, "main/each", &all);
     assert_false(anti_entropy_settled_forget_of_other(&settled, "main/a", &bert));
-    assert_false(anti_entropy_settled_forget_of_other(&settled, "main/each", &dora)); // there all are keepers
+    // Every node is a replica of a per-node job
+    assert_false(anti_entropy_settled_forget_of_other(&settled, "main/each", &dora));
     assert_true(anti_entropy_settled_forget_of_other(&settled, "main/a", &dora));
     assert_false(anti_entropy_settled_forget_of_other(&settled, "main/a", &dora));
     anti_entropy_settled_deinit(&settled);
 }
 
-static void who_came_or_went_makes_doubtful_what_it_keeps(void **state)
+static void membership_change_invalidates_the_nodes_jobs(void **state)
 {
     (void)state;
     struct anti_entropy_settled settled = {0};
@@ -71,7 +73,8 @@ static void who_came_or_went_makes_doubtful_what_it_keeps(void **state)
                                               each_there = keepers(&carl, &bert, true);
     anti_entropy_settled_add(&settled, "main/a", &of_dora);
     anti_entropy_settled_add(&settled, "main/b", &of_others);
-    anti_entropy_settled_add(&settled, "main/c", &each_here); // only this node may have what dora wrote
+    // This node may hold the only copy of dora's records
+    anti_entropy_settled_add(&settled, "main/c", &each_here);
     anti_entropy_settled_add(&settled, "main/d", &each_there);
     anti_entropy_settled_forget_node(&settled, &anna, &dora);
     assert_false(anti_entropy_settled_has(&settled, "main/a", &of_dora));
@@ -84,10 +87,10 @@ static void who_came_or_went_makes_doubtful_what_it_keeps(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(who_keeps_a_job_counts_and_not_in_which_order),
-        cmocka_unit_test(a_job_settled_anew_is_settled_under_its_last_keepers),
-        cmocka_unit_test(a_record_of_who_keeps_no_job_makes_it_doubtful),
-        cmocka_unit_test(who_came_or_went_makes_doubtful_what_it_keeps),
+        cmocka_unit_test(replica_sets_are_compared_ignoring_order),
+        cmocka_unit_test(settling_again_replaces_the_replica_set),
+        cmocka_unit_test(record_from_non_replica_invalidates_the_job),
+        cmocka_unit_test(membership_change_invalidates_the_nodes_jobs),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

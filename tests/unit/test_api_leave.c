@@ -1,4 +1,4 @@
-// test_api_leave.c - a node that takes no more work, or goes for good: nothing of it is left behind.
+// test_api_leave.c - tests draining a node and leaving the fleet without losing jobs or records.
 #include "node/core/client/answer.h"
 #include "tests/unit/support_client.h"
 #include "tests/unit/support_room.h"
@@ -11,18 +11,18 @@
 
 enum { OTHER = SUPPORT_NODE + 1, POLL_MS = 100 };
 
-static struct support_room *const room = &support_room_fixture;
+static struct support_room *const core = &support_room_fixture;
 
-static struct job *job_called(const char *name)
+static struct job *add_job(const char *name)
 {
     const struct definition definition = support_definition(name);
-    return support_room_job(room, &definition);
+    return support_room_job(core, &definition);
 }
 
-static void look_again(int64_t after_ms)
+static void tick_after(int64_t after_ms)
 {
-    support_room_pass(room, after_ms);
-    api_tick(&room->api);
+    support_room_advance(core, after_ms);
+    api_tick(&core->api);
 }
 
 // --- drain ---
@@ -30,79 +30,79 @@ static void look_again(int64_t after_ms)
 static void drain(struct control_request request)
 {
     request.kind = CONTROL_DRAIN;
-    support_client_ask(room, request);
-    api_tick(&room->api);
+    support_client_send(core, request);
+    api_tick(&core->api);
 }
 
-static void a_drain_is_over_when_others_have_the_jobs(void **state)
+static void drain_ends_when_no_jobs_or_runs_remain(void **state)
 {
     (void)state;
-    (void)support_room_meet(room, OTHER, NULL);
-    struct job *job = job_called("backup");
+    (void)support_room_add_peer(core, OTHER, NULL);
+    struct job *job = add_job("backup");
     drain((struct control_request){0});
-    assert_true(room->self.drained);
-    assert_false(support_client_hear(room)->is_over);
-    job->tenure.role = TENURE_NOT_MINE; // somebody took it
+    assert_true(core->self.drained);
+    assert_false(support_client_read(core)->is_over);
+    job->tenure.role = TENURE_NOT_MINE; // another node took over the job
     const struct run_id id = {{1}};
-    struct run *run = runs_add(&room->runs, &id, job);
-    look_again(POLL_MS);
-    assert_false(support_client_hear(room)->is_over); // but it still runs here
-    runs_remove(&room->runs, run);
-    look_again(POLL_MS);
-    assert_non_null(strstr(support_client_hear(room)->last.text, "nothing is owned and nothing runs here"));
+    struct run *run = runs_add(&core->runs, &id, job);
+    tick_after(POLL_MS);
+    assert_false(support_client_read(core)->is_over); // a run is still active on this node
+    runs_remove(&core->runs, run);
+    tick_after(POLL_MS);
+    assert_non_null(strstr(support_client_read(core)->last.text, "owns no jobs and has no runs in progress"));
 }
 
-static void what_nobody_else_may_run_stays_and_is_counted(void **state)
+static void drain_counts_jobs_that_cannot_move(void **state)
 {
     (void)state;
-    (void)job_called("a");
-    (void)job_called("b");
+    (void)add_job("a");
+    (void)add_job("b");
     drain((struct control_request){0});
-    const struct support_heard *heard = support_client_hear(room);
-    assert_int_equal(heard->last.exit_status, 0);
-    assert_non_null(strstr(heard->last.text, "2 jobs stay, because no other node may run them"));
+    const struct support_replies *got = support_client_read(core);
+    assert_int_equal(got->last.exit_status, 0);
+    assert_non_null(strstr(got->last.text, "2 jobs stay, because no other node may run them"));
 }
 
-static void a_drain_outlives_the_process_and_its_end_does(void **state)
+static void drain_and_undo_are_persisted(void **state)
 {
     (void)state;
     drain((struct control_request){.now = true});
-    const struct effect *effect = support_room_next(room, EFFECT_STORE);
+    const struct effect *effect = support_room_next(core, EFFECT_STORE);
     assert_string_equal(effect->is.write.key, "drained");
     assert_int_equal(effect->is.write.value.size, 1);
-    support_room_forget(room);
+    support_room_drain(core);
     drain((struct control_request){.undo = true});
-    effect = support_room_next(room, EFFECT_STORE);
+    effect = support_room_next(core, EFFECT_STORE);
     assert_string_equal(effect->is.write.key, "drained");
     assert_int_equal(effect->is.write.value.size, 0);
-    assert_int_equal(room->answers.count, 0); // neither is waited for
+    assert_int_equal(core->answers.count, 0); // neither request waits for the drain
 }
 
-static void who_waits_for_a_drain_hears_that_it_was_undone(void **state)
+static void undo_fails_a_waiting_drain_request(void **state)
 {
     (void)state;
-    (void)support_room_meet(room, OTHER, NULL);
-    (void)job_called("backup");
+    (void)support_room_add_peer(core, OTHER, NULL);
+    (void)add_job("backup");
     drain((struct control_request){0});
-    room->self.drained = false;
-    support_room_forget(room);
-    look_again(POLL_MS);
-    assert_int_equal(support_client_hear(room)->last.exit_status, 1);
-    assert_int_equal(room->answers.count, 0);
+    core->self.drained = false;
+    support_room_drain(core);
+    tick_after(POLL_MS);
+    assert_int_equal(support_client_read(core)->last.exit_status, 1);
+    assert_int_equal(core->answers.count, 0);
 }
 
 // --- leave ---
 
 static void leave(void)
 {
-    support_client_ask(room, (struct control_request){.kind = CONTROL_LEAVE});
-    api_tick(&room->api);
+    support_client_send(core, (struct control_request){.kind = CONTROL_LEAVE});
+    api_tick(&core->api);
 }
 
 static enum answer_stage stage(void)
 {
-    assert_int_equal(room->answers.count, 1);
-    return room->answers.items[0]->stage;
+    assert_int_equal(core->answers.count, 1);
+    return core->answers.items[0]->stage;
 }
 
 static void the_only_node_leaves_at_once(void **state)
@@ -110,69 +110,70 @@ static void the_only_node_leaves_at_once(void **state)
     (void)state;
     leave();
     assert_int_equal(stage(), ANSWER_LEAVING);
-    support_room_forget(room);
-    look_again(1500);
-    assert_int_equal(room->answers.count, 0);
-    assert_non_null(support_room_next(room, EFFECT_EXIT));
+    support_room_drain(core);
+    tick_after(1500);
+    assert_int_equal(core->answers.count, 0);
+    assert_non_null(support_room_next(core, EFFECT_EXIT));
 }
 
-static void whoever_leaves_waits_for_somebody_to_hear_it_but_not_for_ever(void **state)
+static void leave_waits_for_a_peer_with_a_timeout(void **state)
 {
     (void)state;
-    (void)support_room_meet(room, OTHER, NULL);
+    (void)support_room_add_peer(core, OTHER, NULL);
     leave();
-    assert_int_equal(stage(), ANSWER_MEETING);
-    look_again(5000 - POLL_MS);
-    assert_int_equal(stage(), ANSWER_MEETING);
-    look_again(POLL_MS);
+    assert_int_equal(stage(), ANSWER_FINDING_PEER);
+    tick_after(5000 - POLL_MS);
+    assert_int_equal(stage(), ANSWER_FINDING_PEER);
+    tick_after(POLL_MS);
     assert_int_equal(stage(), ANSWER_LEAVING);
-    support_room_forget(room);
-    look_again(1500);
-    assert_non_null(strstr(support_client_hear(room)->last.text, "may have reached nobody"));
+    support_room_drain(core);
+    tick_after(1500);
+    assert_non_null(strstr(support_client_read(core)->last.text, "may not have reached any peer"));
 }
 
-static void what_others_do_not_have_yet_is_handed_over_first(void **state)
+static void leave_replicates_local_records_first(void **state)
 {
     (void)state;
-    (void)support_room_meet(room, OTHER, NULL);
-    anti_entropy_look_again(&room->ledger); // something may be here alone
+    (void)support_room_add_peer(core, OTHER, NULL);
+    anti_entropy_recheck(&core->ledger); // this node may hold the only copy of some records
     leave();
-    look_again(5000);
+    tick_after(5000);
     assert_int_equal(stage(), ANSWER_HANDING_OVER);
-    room->ledger.anti_entropy.is_wanted = room->ledger.anti_entropy.is_walking = false; // all have all
-    look_again(POLL_MS);
+    // All replicas are in sync
+    core->ledger.anti_entropy.is_wanted = core->ledger.anti_entropy.is_walking = false;
+    tick_after(POLL_MS);
     assert_int_equal(stage(), ANSWER_LEAVING);
 }
 
-static void who_leaves_emits_nothing(void **state)
+static void leaving_node_refuses_events(void **state)
 {
     (void)state;
     leave();
-    support_client_ask(room, (struct control_request){.kind = CONTROL_EMIT, .job = "main/deploy"});
-    assert_non_null(strstr(support_client_hear(room)->last.text, "is leaving the fleet"));
+    support_client_send(core, (struct control_request){.kind = CONTROL_EMIT, .job = "main/deploy"});
+    assert_non_null(strstr(support_client_read(core)->last.text, "is leaving the fleet"));
 }
 
-static void who_has_said_that_it_leaves_ends_though_nobody_waits(void **state)
+static void leave_completes_after_client_disconnects(void **state)
 {
     (void)state;
     leave();
-    answer_client_gone(&room->answers, SUPPORT_CLIENT);
-    look_again(1500);
-    assert_non_null(support_room_next(room, EFFECT_EXIT));
+    answer_client_gone(&core->answers, SUPPORT_CLIENT);
+    tick_after(1500);
+    assert_non_null(support_room_next(core, EFFECT_EXIT));
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        SUPPORT_ROOM_TEST(a_drain_is_over_when_others_have_the_jobs),
-        SUPPORT_ROOM_TEST(what_nobody_else_may_run_stays_and_is_counted),
-        SUPPORT_ROOM_TEST(a_drain_outlives_the_process_and_its_end_does),
-        SUPPORT_ROOM_TEST(who_waits_for_a_drain_hears_that_it_was_undone),
+        SUPPORT_ROOM_TEST(drain_ends_when_no_jobs_or_runs_remain),
+        SUPPORT_ROOM_TEST(drain_counts_jobs_that_cannot_move),
+        SUPPORT_ROOM_TEST(drain_and_undo_are_persisted),
+        SUPPORT_ROOM_TEST(undo_fails_a_waiting_drain_request),
         SUPPORT_ROOM_TEST(the_only_node_leaves_at_once),
-        SUPPORT_ROOM_TEST(whoever_leaves_waits_for_somebody_to_hear_it_but_not_for_ever),
-        SUPPORT_ROOM_TEST(what_others_do_not_have_yet_is_handed_over_first),
-        SUPPORT_ROOM_TEST(who_leaves_emits_nothing),
-        SUPPORT_ROOM_TEST(who_has_said_that_it_leaves_ends_though_nobody_waits),
+        SUPPORT_ROOM_TEST(leave_waits_for_a_peer_with_a_timeout),
+        SUPPORT_ROOM_TEST(leave_replicates_local_records_first),
+        SUPPORT_ROOM_TEST(leaving_node_refuses_events),
+        SUPPORT_ROOM_TEST(leave_completes_after_client_disconnects),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

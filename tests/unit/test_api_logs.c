@@ -1,4 +1,4 @@
-// test_api_logs.c - what a run said: the right run, in order, once, and no faster than it is read.
+// test_api_logs.c - tests fetching a run's output: run selection, ordering, deduplication and backpressure.
 #include "node/core/client/answer.h"
 #include "node/core/event.h"
 #include "tests/unit/support_client.h"
@@ -14,26 +14,26 @@
 
 enum { OTHER = SUPPORT_NODE + 1, NOW = 60 };
 
-static struct support_room *const room = &support_room_fixture;
+static struct support_room *const core = &support_room_fixture;
 static struct node_id other;
 
 static int set_up(void **state)
 {
     const struct definition definition = support_definition("backup");
     support_room_set_up(state);
-    other = support_room_meet(room, OTHER, NULL);
-    (void)support_room_job(room, &definition);
-    support_room_pass(room, NOW * MINUTE_MS);
+    other = support_room_add_peer(core, OTHER, NULL);
+    (void)support_room_job(core, &definition);
+    support_room_advance(core, NOW * MINUTE_MS);
     return 0;
 }
 
-static void ask(const char *run)
+static void query_logs(const char *run)
 {
-    support_client_ask(room, (struct control_request){
-                                 .kind = CONTROL_LOGS, .job = "main/backup", .run = run, .local = true});
+    support_client_send(core, (struct control_request){
+                                  .kind = CONTROL_LOGS, .job = "main/backup", .run = run, .local = true});
 }
 
-static void tell_run(uint8_t run, int64_t minute, uint64_t output_bytes)
+static void give_run(uint8_t run, int64_t minute, uint64_t output_bytes)
 {
     struct event_row row = {.kind = EVENT_ROW_RESULT, .signer = other};
     row.is.result = (struct ledger_result){.occurrence = {.job = "main/backup",
@@ -49,91 +49,91 @@ static void tell_run(uint8_t run, int64_t minute, uint64_t output_bytes)
                                            .output_bytes = output_bytes,
                                            .count = 1,
                                            .generation = 1};
-    support_client_row(room, &row, &other);
+    support_client_row(core, &row, &other);
 }
 
-static void tell_segment(uint8_t run, uint32_t index, struct bytes data)
+static void give_segment(uint8_t run, uint32_t index, struct bytes data)
 {
     struct event_row row = {.kind = EVENT_ROW_SEGMENT, .signer = other};
     row.is.segment = (struct ledger_segment){
         .run = {{run}}, .index = index, .offset = index * data.size, .stream = 1, .data = data};
-    support_client_row(room, &row, &other);
+    support_client_row(core, &row, &other);
 }
 
-static void of_all_runs_the_newest_that_started_is_shown(void **state)
+static void newest_started_run_is_the_default(void **state)
 {
     (void)state;
-    ask("");
-    tell_run(1, 1, 3);
-    tell_run(3, 3, 3);
-    tell_run(2, 2, 3);
-    support_client_rows_done(room);
-    tell_segment(2, 0, bytes_of_text("two"));
-    tell_segment(3, 0, bytes_of_text("six"));
-    support_client_rows_done(room);
-    const struct support_heard *heard = support_client_hear(room);
-    assert_int_equal(heard->count, 1);
-    assert_memory_equal(heard->replies[0].is.log.data.data, "six", 3);
-    assert_int_equal(heard->last.exit_status, 0);
+    query_logs("");
+    give_run(1, 1, 3);
+    give_run(3, 3, 3);
+    give_run(2, 2, 3);
+    support_client_rows_done(core);
+    give_segment(2, 0, bytes_of_text("two"));
+    give_segment(3, 0, bytes_of_text("six"));
+    support_client_rows_done(core);
+    const struct support_replies *got = support_client_read(core);
+    assert_int_equal(got->count, 1);
+    assert_memory_equal(got->replies[0].is.log.data.data, "six", 3);
+    assert_int_equal(got->last.exit_status, 0);
 }
 
-static void pieces_from_several_disks_are_put_in_order_and_said_once(void **state)
+static void segments_are_sorted_and_deduplicated(void **state)
 {
     (void)state;
-    static const uint32_t as_they_come[] = {2, 0, 2, 1, 0};
-    ask("01");
-    tell_run(1, 1, 3);
-    support_client_rows_done(room);
-    for (size_t i = 0; i < COUNT_OF(as_they_come); i++)
-        tell_segment(1, as_they_come[i], bytes_of_text("a"));
-    support_client_rows_done(room);
-    const struct support_heard *heard = support_client_hear(room);
-    assert_int_equal(heard->count, 3);
-    for (size_t i = 0; i < heard->count; i++)
-        assert_int_equal(heard->replies[i].is.log.offset, i);
+    static const uint32_t arrivals[] = {2, 0, 2, 1, 0};
+    query_logs("01");
+    give_run(1, 1, 3);
+    support_client_rows_done(core);
+    for (size_t i = 0; i < COUNT_OF(arrivals); i++)
+        give_segment(1, arrivals[i], bytes_of_text("a"));
+    support_client_rows_done(core);
+    const struct support_replies *got = support_client_read(core);
+    assert_int_equal(got->count, 3);
+    for (size_t i = 0; i < got->count; i++)
+        assert_int_equal(got->replies[i].is.log.offset, i);
 }
 
-static void whoever_reads_slowly_is_told_the_next_page_when_it_has_read_this_one(void **state)
+static void next_page_waits_until_the_client_has_read(void **state)
 {
     (void)state;
     static const uint8_t piece[ANSWER_LOGS_UNREAD_MAX / ANSWER_LOGS_PAGE];
-    ask("01");
-    tell_run(1, 1, 2 * ANSWER_LOGS_UNREAD_MAX);
-    support_client_rows_done(room);
+    query_logs("01");
+    give_run(1, 1, 2 * ANSWER_LOGS_UNREAD_MAX);
+    support_client_rows_done(core);
     for (uint32_t i = 0; i < ANSWER_LOGS_PAGE; i++)
-        tell_segment(1, i, bytes_of(piece, sizeof piece));
-    support_room_forget(room);
-    support_client_rows_done(room);
-    assert_null(support_room_next(room, EFFECT_QUERY));
-    api_drained(&room->api, SUPPORT_CLIENT + 1); // somebody else
-    assert_null(support_room_next(room, EFFECT_QUERY));
-    api_drained(&room->api, SUPPORT_CLIENT);
-    assert_int_equal(support_room_next(room, EFFECT_QUERY)->is.query.from, ANSWER_LOGS_PAGE);
+        give_segment(1, i, bytes_of(piece, sizeof piece));
+    support_room_drain(core);
+    support_client_rows_done(core);
+    assert_null(support_room_next(core, EFFECT_QUERY));
+    api_drained(&core->api, SUPPORT_CLIENT + 1); // a different client
+    assert_null(support_room_next(core, EFFECT_QUERY));
+    api_drained(&core->api, SUPPORT_CLIENT);
+    assert_int_equal(support_room_next(core, EFFECT_QUERY)->is.query.from, ANSWER_LOGS_PAGE);
 }
 
-static void output_that_was_given_up_is_no_silence(void **state)
+static void discarded_output_is_reported(void **state)
 {
     (void)state;
-    ask("01");
-    tell_run(1, 1, 1000);
-    support_client_rows_done(room);
-    support_client_rows_done(room); // nobody has any of it
-    assert_non_null(strstr(support_client_hear(room)->last.text, "1000 bytes of output were given up"));
+    query_logs("01");
+    give_run(1, 1, 1000);
+    support_client_rows_done(core);
+    support_client_rows_done(core); // no node has any segment of the output
+    assert_non_null(strstr(support_client_read(core)->last.text, "1000 bytes of output were deleted"));
 }
 
-static void what_never_ran_has_said_nothing(void **state)
+static void missing_run_is_an_error(void **state)
 {
     (void)state;
-    ask("");
-    support_client_rows_done(room);
-    const struct support_heard *heard = support_client_hear(room);
-    assert_int_equal(heard->last.exit_status, 4);
-    assert_non_null(strstr(heard->last.text, "has not run yet"));
-    ask("02");
-    tell_run(1, 1, 3);
-    support_client_rows_done(room);
-    assert_non_null(strstr(support_client_hear(room)->last.text, "no run has an id that begins so"));
-    assert_int_equal(room->answers.count, 0);
+    query_logs("");
+    support_client_rows_done(core);
+    const struct support_replies *got = support_client_read(core);
+    assert_int_equal(got->last.exit_status, 4);
+    assert_non_null(strstr(got->last.text, "has not run yet"));
+    query_logs("02");
+    give_run(1, 1, 3);
+    support_client_rows_done(core);
+    assert_non_null(strstr(support_client_read(core)->last.text, "no run id starts with that prefix"));
+    assert_int_equal(core->answers.count, 0);
 }
 
 #define TEST(test) cmocka_unit_test_setup_teardown(test, set_up, support_room_tear_down)
@@ -141,11 +141,11 @@ static void what_never_ran_has_said_nothing(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST(of_all_runs_the_newest_that_started_is_shown),
-        TEST(pieces_from_several_disks_are_put_in_order_and_said_once),
-        TEST(whoever_reads_slowly_is_told_the_next_page_when_it_has_read_this_one),
-        TEST(output_that_was_given_up_is_no_silence),
-        TEST(what_never_ran_has_said_nothing),
+        TEST(newest_started_run_is_the_default),
+        TEST(segments_are_sorted_and_deduplicated),
+        TEST(next_page_waits_until_the_client_has_read),
+        TEST(discarded_output_is_reported),
+        TEST(missing_run_is_an_error),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

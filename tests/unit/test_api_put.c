@@ -1,4 +1,5 @@
-// test_api_put.c - what people give to a node: refused with a reason, or durable before they hear of it.
+// test_api_put.c - tests submitting records: each is either refused with a reason or durable before the
+// reply.
 #include "node/core/api/api.h"
 #include "node/core/client/answer.h"
 #include "node/core/intake/intake.h"
@@ -15,38 +16,39 @@
 
 enum { CLIENT = 7 };
 
-static struct support_room *const room = &support_room_fixture;
+static struct support_room *const core = &support_room_fixture;
 
-static void give_part(const struct support_record *record, bool follow)
+static void put_batch(const struct support_record *record, bool follow)
 {
     const struct bytes bytes = buffer_view(&record->envelope);
     const struct control_request request = {
         .kind = CONTROL_PUT, .job = "", .run = "", .records = &bytes, .record_count = 1, .follow = follow};
-    api_request(&room->api, CLIENT, &request);
+    api_request(&core->api, CLIENT, &request);
 }
 
-static void give(const struct support_record *record)
+static void put(const struct support_record *record)
 {
-    give_part(record, false);
+    put_batch(record, false);
 }
 
 static struct support_record definition_by(const struct envelope_signer *signer, const char *name)
 {
-    return support_define(&room->paper, signer, name, 1, 1);
+    return support_define(&core->keys, signer, name, 1, 1);
 }
 
-static void settle(void)
+static void flush_writes(void)
 {
-    room->self.settled_ticket = room->self.outbox.ticket;
-    api_settled(&room->api);
+    core->self.settled_ticket = core->self.outbox.ticket;
+    api_settled(&core->api);
 }
 
-// What became of the one record; -1: nothing was said yet.
+// Returns the outcome of the submitted record and copies its text to `reason`. Returns -1 if there is no
+// reply yet.
 static int outcome(char reason[256])
 {
     int outcome = -1;
     const struct effect *effect;
-    while ((effect = support_room_next(room, EFFECT_REPLY))) {
+    while ((effect = support_room_next(core, EFFECT_REPLY))) {
         struct control_reply reply;
         struct arena arena = {0};
         assert_int_equal(control_reply_decode(effect->is.reply.message, &arena, &reply), 0);
@@ -59,79 +61,79 @@ static int outcome(char reason[256])
     return outcome;
 }
 
-static void refused(const struct support_record *record, const char *why)
+static void assert_refused(const struct support_record *record, const char *why)
 {
     char reason[256] = "";
-    give(record);
-    settle();
+    put(record);
+    flush_writes();
     assert_int_equal(outcome(reason), CONTROL_PUT_REFUSED);
     assert_non_null(strstr(reason, why));
 }
 
-static void a_definition_is_durable_before_its_author_hears_so(void **state)
+static void definition_is_durable_before_the_reply(void **state)
 {
     (void)state;
     char reason[256];
-    struct support_record record = definition_by(&room->paper.alice, "backup");
-    give(&record);
-    assert_non_null(jobs_find(&room->jobs, "main/backup"));   // it is in force all the same
-    give(&record);                                            // said again by somebody who waits too
-    room->self.settled_ticket = room->self.outbox.ticket - 1; // what was written before
-    api_settled(&room->api);
-    assert_int_equal(room->answers.count, 2);
-    settle();
-    assert_int_equal(room->answers.count, 0);
+    struct support_record record = definition_by(&core->keys.alice, "backup");
+    put(&record);
+    assert_non_null(jobs_find(&core->jobs, "main/backup"));   // the job takes effect before it is durable
+    put(&record);                                             // a repeated request waits for the write too
+    core->self.settled_ticket = core->self.outbox.ticket - 1; // only earlier writes are durable
+    api_settled(&core->api);
+    assert_int_equal(core->answers.count, 2);
+    flush_writes();
+    assert_int_equal(core->answers.count, 0);
     assert_true(outcome(reason) >= 0);
-    give(&record);
-    settle();
+    put(&record);
+    flush_writes();
     assert_int_equal(outcome(reason), CONTROL_PUT_KNOWN);
     support_record_deinit(&record);
 }
 
-static void whoever_has_more_to_give_waits_for_the_disk_once(void **state)
+static void batch_waits_for_the_disk_only_once(void **state)
 {
     (void)state;
     char reason[256];
-    struct support_record first = definition_by(&room->paper.alice, "backup");
-    struct support_record last = definition_by(&room->paper.alice, "report");
-    give_part(&first, true);
+    struct support_record first = definition_by(&core->keys.alice, "backup");
+    struct support_record last = definition_by(&core->keys.alice, "report");
+    put_batch(&first, true);
     assert_int_equal(outcome(reason), CONTROL_PUT_ADDED);
-    give(&last);
+    put(&last);
     assert_int_equal(outcome(reason), -1);
-    settle();
+    flush_writes();
     assert_int_equal(outcome(reason), CONTROL_PUT_ADDED);
     support_record_deinit(&first);
     support_record_deinit(&last);
 }
 
-static void who_may_not_is_told_and_nothing_is_written(void **state)
+static void unknown_signer_is_refused_without_a_write(void **state)
 {
     (void)state;
-    const struct envelope_signer stranger = support_signer(&room->self.fleet, 77);
+    const struct envelope_signer stranger = support_signer(&core->self.fleet, 77);
     struct support_record record = definition_by(&stranger, "backup");
-    const uint64_t ticket = room->self.outbox.ticket;
-    refused(&record, "signer unknown here");
-    assert_int_equal(room->self.outbox.ticket, ticket);
-    assert_null(jobs_find(&room->jobs, "main/backup"));
+    const uint64_t ticket = core->self.outbox.ticket;
+    assert_refused(&record, "unknown signer");
+    assert_int_equal(core->self.outbox.ticket, ticket);
+    assert_null(jobs_find(&core->jobs, "main/backup"));
     support_record_deinit(&record);
 }
 
-static void a_full_disk_takes_what_stops_jobs_and_nothing_that_starts_them(void **state)
+static void full_disk_accepts_only_records_that_stop_jobs(void **state)
 {
     (void)state;
     char reason[256];
-    struct support_record job = definition_by(&room->paper.alice, "backup");
-    struct support_record run = support_order(&room->paper, &room->paper.alice, "backup", 10);
-    struct support_record pause = support_pause(&room->paper, &room->paper.alice, "backup", 1, 20);
-    struct support_record late = definition_by(&room->paper.alice, "report");
-    give(&job);
-    settle();
+    struct support_record job = definition_by(&core->keys.alice, "backup");
+    struct support_record run = support_order(&core->keys, &core->keys.alice, "backup", 10);
+    struct support_record pause = support_pause(&core->keys, &core->keys.alice, "backup", 1, 20);
+    struct support_record late = definition_by(&core->keys.alice, "report");
+    put(&job);
+    flush_writes();
     (void)outcome(reason);
-    room->self.storage = EVENT_STORAGE_FULL;
-    refused(&late, "disk is full");
-    refused(&run, "disk is full");
-    give(&pause);
-    settle();
+    core->self.storage = EVENT_STORAGE_FULL;
+    assert_refused(&late, "disk is full");
+    assert_refused(&run, "disk is full");
+    put(&pause);
+    flush_writes();
     assert_int_equal(outcome(reason), CONTROL_PUT_ADDED);
     support_record_deinit(&job);
     support_record_deinit(&run);
@@ -139,63 +141,63 @@ static void a_full_disk_takes_what_stops_jobs_and_nothing_that_starts_them(void 
     support_record_deinit(&late);
 }
 
-static void a_wrong_clock_or_a_broken_disk_takes_no_changes(void **state)
+static void bad_clock_or_failed_disk_refuses_changes(void **state)
 {
     (void)state;
-    struct support_record record = definition_by(&room->paper.alice, "backup");
-    room->self.clock.is_distrusted = true;
-    refused(&record, "clock is not trusted");
-    room->self.clock.is_distrusted = false;
-    room->self.storage = EVENT_STORAGE_FAILED;
-    refused(&record, "disk does not keep");
+    struct support_record record = definition_by(&core->keys.alice, "backup");
+    core->self.clock.is_distrusted = true;
+    assert_refused(&record, "clock is not trusted");
+    core->self.clock.is_distrusted = false;
+    core->self.storage = EVENT_STORAGE_FAILED;
+    assert_refused(&record, "disk has failed");
     support_record_deinit(&record);
 }
 
-static void when_the_disk_breaks_nobody_waits_for_ever(void **state)
+static void disk_failure_ends_pending_requests(void **state)
 {
     (void)state;
-    struct support_record record = definition_by(&room->paper.alice, "backup");
-    give(&record);
-    api_broken(&room->api);
-    const struct effect *last = support_room_next(room, EFFECT_REPLY);
+    struct support_record record = definition_by(&core->keys.alice, "backup");
+    put(&record);
+    api_disk_failed(&core->api);
+    const struct effect *last = support_room_next(core, EFFECT_REPLY);
     assert_true(last->is.reply.last);
-    assert_int_equal(room->answers.count, 0);
+    assert_int_equal(core->answers.count, 0);
     support_record_deinit(&record);
 }
 
-static void while_the_disk_is_read_people_are_asked_to_wait(void **state)
+static void requests_are_refused_while_loading(void **state)
 {
     (void)state;
-    struct support_record record = definition_by(&room->paper.alice, "backup");
-    room->self.is_loaded = false;
-    give(&record);
-    assert_true(support_room_next(room, EFFECT_REPLY)->is.reply.last);
-    assert_null(jobs_find(&room->jobs, "main/backup"));
+    struct support_record record = definition_by(&core->keys.alice, "backup");
+    core->self.is_loaded = false;
+    put(&record);
+    assert_true(support_room_next(core, EFFECT_REPLY)->is.reply.last);
+    assert_null(jobs_find(&core->jobs, "main/backup"));
     support_record_deinit(&record);
 }
 
-// Seed 1110000940.
-static void who_leaves_takes_nothing_along(void **state)
+// Regression test for seed 1110000940.
+static void leaving_node_refuses_records(void **state)
 {
     (void)state;
-    struct support_record record = definition_by(&room->paper.alice, "backup");
-    api_request(&room->api, CLIENT + 1,
+    struct support_record record = definition_by(&core->keys.alice, "backup");
+    api_request(&core->api, CLIENT + 1,
                 &(struct control_request){.kind = CONTROL_LEAVE, .job = "", .run = ""});
-    refused(&record, "is leaving the fleet");
+    assert_refused(&record, "is leaving the fleet");
     buffer_deinit(&record.envelope);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        SUPPORT_ROOM_TEST(a_definition_is_durable_before_its_author_hears_so),
-        SUPPORT_ROOM_TEST(whoever_has_more_to_give_waits_for_the_disk_once),
-        SUPPORT_ROOM_TEST(who_may_not_is_told_and_nothing_is_written),
-        SUPPORT_ROOM_TEST(a_full_disk_takes_what_stops_jobs_and_nothing_that_starts_them),
-        SUPPORT_ROOM_TEST(a_wrong_clock_or_a_broken_disk_takes_no_changes),
-        SUPPORT_ROOM_TEST(when_the_disk_breaks_nobody_waits_for_ever),
-        SUPPORT_ROOM_TEST(while_the_disk_is_read_people_are_asked_to_wait),
-        SUPPORT_ROOM_TEST(who_leaves_takes_nothing_along),
+        SUPPORT_ROOM_TEST(definition_is_durable_before_the_reply),
+        SUPPORT_ROOM_TEST(batch_waits_for_the_disk_only_once),
+        SUPPORT_ROOM_TEST(unknown_signer_is_refused_without_a_write),
+        SUPPORT_ROOM_TEST(full_disk_accepts_only_records_that_stop_jobs),
+        SUPPORT_ROOM_TEST(bad_clock_or_failed_disk_refuses_changes),
+        SUPPORT_ROOM_TEST(disk_failure_ends_pending_requests),
+        SUPPORT_ROOM_TEST(requests_are_refused_while_loading),
+        SUPPORT_ROOM_TEST(leaving_node_refuses_records),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,4 +1,4 @@
-// test_api_rejoin.c - a person says where others are: whoever answers there is named.
+// test_api_rejoin.c - tests `rejoin`, which contacts the given addresses and reports the node that answers.
 #include "node/core/client/answer.h"
 #include "tests/unit/support_client.h"
 #include "tests/unit/support_room.h"
@@ -9,76 +9,77 @@
 
 #include <cmocka.h>
 
-enum { OTHER = SUPPORT_NODE + 1, POLL_MS = 250, PATIENCE_MS = 8000 };
+enum { OTHER = SUPPORT_NODE + 1, POLL_MS = 250, TIMEOUT_MS = 8000 };
 
-static struct support_room *const room = &support_room_fixture;
+static struct support_room *const core = &support_room_fixture;
 
-static void rejoin(const char *const *places, size_t count)
+static void rejoin(const char *const *addresses, size_t count)
 {
-    support_client_ask(
-        room, (struct control_request){.kind = CONTROL_REJOIN, .names = places, .name_count = count});
+    support_client_send(
+        core, (struct control_request){.kind = CONTROL_REJOIN, .names = addresses, .name_count = count});
 }
 
-static void look_again(int64_t after_ms)
+static void tick_after(int64_t after_ms)
 {
-    support_room_pass(room, after_ms);
-    api_tick(&room->api);
+    support_room_advance(core, after_ms);
+    api_tick(&core->api);
 }
 
-static size_t count_calls(void)
+static size_t count_datagrams(void)
 {
     size_t count = 0;
-    while (support_room_next(room, EFFECT_DATAGRAM))
+    while (support_room_next(core, EFFECT_DATAGRAM))
         count++;
     return count;
 }
 
-static void a_place_where_no_single_machine_can_be_is_refused(void **state)
+static void invalid_and_non_unicast_addresses_are_refused(void **state)
 {
     (void)state;
-    static const char *const places[] = {"255.255.255.255:5289", "239.1.1.1:5289", "192.0.2.1", "somewhere"};
-    rejoin(places, COUNT_OF(places));
-    assert_int_equal(support_client_hear(room)->last.exit_status, 1);
-    assert_int_equal(room->answers.count, 0);
+    static const char *const addresses[] = {"255.255.255.255:5289", "239.1.1.1:5289", "192.0.2.1",
+                                            "somewhere"};
+    rejoin(addresses, COUNT_OF(addresses));
+    assert_int_equal(support_client_read(core)->last.exit_status, 1);
+    assert_int_equal(core->answers.count, 0);
 }
 
-static void each_place_is_called_until_patience_ends(void **state)
+static void each_address_is_retried_until_the_timeout(void **state)
 {
     (void)state;
-    static const char *const places[] = {"192.0.2.9:5289", "nonsense", "192.0.2.10:5289"};
-    rejoin(places, COUNT_OF(places));
-    look_again(0);
-    assert_int_equal(count_calls(), 2);
-    look_again(POLL_MS - 1);
-    assert_int_equal(count_calls(), 0);
-    look_again(1);
-    assert_int_equal(count_calls(), 2);
-    look_again(PATIENCE_MS - POLL_MS);
-    const struct support_heard *heard = support_client_hear(room);
-    assert_int_equal(heard->last.exit_status, 1);
-    assert_non_null(strstr(heard->last.text, "no node of this fleet answers at 192.0.2.9:5289"));
+    static const char *const addresses[] = {"192.0.2.9:5289", "nonsense", "192.0.2.10:5289"};
+    rejoin(addresses, COUNT_OF(addresses));
+    tick_after(0);
+    assert_int_equal(count_datagrams(), 2);
+    tick_after(POLL_MS - 1);
+    assert_int_equal(count_datagrams(), 0);
+    tick_after(1);
+    assert_int_equal(count_datagrams(), 2);
+    tick_after(TIMEOUT_MS - POLL_MS);
+    const struct support_replies *got = support_client_read(core);
+    assert_int_equal(got->last.exit_status, 1);
+    assert_non_null(strstr(got->last.text, "no node of this fleet answers at 192.0.2.9:5289"));
 }
 
-static void who_answers_there_is_named(void **state)
+static void responding_node_is_reported(void **state)
 {
     (void)state;
-    static const char *const places[] = {"192.0.2.9:5289", "192.0.2.101:5289"};
-    (void)support_room_meet(room, OTHER, NULL);
-    support_room_talk(room, 5000, 0);
-    rejoin(places, COUNT_OF(places));
-    look_again(0);
-    const struct support_heard *heard = support_client_hear(room);
-    assert_int_equal(heard->last.exit_status, 0);
-    assert_string_equal(heard->last.text,
-                        "node node-101 answers at 192.0.2.101:5289; 2 of 2 members are there");
+    static const char *const addresses[] = {"192.0.2.9:5289", "192.0.2.101:5289"};
+    (void)support_room_add_peer(core, OTHER, NULL);
+    support_room_gossip(core, 5000, 0);
+    rejoin(addresses, COUNT_OF(addresses));
+    tick_after(0);
+    const struct support_replies *got = support_client_read(core);
+    assert_int_equal(got->last.exit_status, 0);
+    assert_string_equal(got->last.text,
+                        "node node-101 answers at 192.0.2.101:5289; 2 of 2 members are online");
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        SUPPORT_ROOM_TEST(a_place_where_no_single_machine_can_be_is_refused),
-        SUPPORT_ROOM_TEST(each_place_is_called_until_patience_ends),
-        SUPPORT_ROOM_TEST(who_answers_there_is_named),
+        SUPPORT_ROOM_TEST(invalid_and_non_unicast_addresses_are_refused),
+        SUPPORT_ROOM_TEST(each_address_is_retried_until_the_timeout),
+        SUPPORT_ROOM_TEST(responding_node_is_reported),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,4 +1,4 @@
-// test_applog.c - the checked log: torn at every byte, flipped at every bit that matters, replaced, full.
+// test_applog.c - tests of the append-only log: torn writes, bit flips, replacement and a full disk.
 #include "node/io/runner/disk/applog.h"
 
 #include <errno.h>
@@ -67,7 +67,7 @@ static bool seen_is(const struct buffer *seen, const char *text)
     return bytes_equal(buffer_view(seen), bytes_of_text(text));
 }
 
-// Writes three entries; returns the file's bytes without what was reserved, and where each entry ends.
+// Writes three entries. Returns the file's content and stores the end offsets of the header and each entry.
 static struct buffer write_three(struct world *world, size_t ret_ends[4])
 {
     struct applog log;
@@ -95,7 +95,7 @@ static void put_file(struct world *world, struct bytes content)
     close(fd);
 }
 
-static void what_was_appended_is_read_back(void **state)
+static void appended_entries_are_read_back(void **state)
 {
     struct applog log;
     struct buffer seen = {0};
@@ -128,7 +128,7 @@ static void a_tail_torn_at_any_byte_costs_only_the_torn_entry(void **state)
     size_t ends[4];
     struct buffer file = write_three(*state, ends);
     for (size_t size = 0; size <= file.size; size++)
-        for (int zeroes = 0; zeroes <= 1; zeroes++) { // the reserved rest may be there or not
+        for (int zeroes = 0; zeroes <= 1; zeroes++) { // with and without trailing zeroes
             struct applog log;
             struct buffer seen = {0}, torn = {0};
             buffer_add(&torn, file.data, size);
@@ -193,10 +193,10 @@ static void another_kind_of_file_is_refused_and_left_alone(void **state)
 static void write_kept(void *context, struct applog *fresh)
 {
     (void)context;
-    applog_append_late(fresh, bytes_of_text("kept"));
+    applog_append_buffered(fresh, bytes_of_text("kept"));
 }
 
-static void replacing_keeps_what_was_written_and_appends_go_on(void **state)
+static void replace_keeps_new_entries_and_allows_appends(void **state)
 {
     struct applog log;
     struct buffer seen = {0};
@@ -241,7 +241,7 @@ static void a_failed_replacement_changes_nothing(void **state)
     buffer_deinit(&file);
 }
 
-static void appends_within_the_reserved_room_take_no_more_of_the_disk(void **state)
+static void appends_use_preallocated_space(void **state)
 {
     struct applog log;
     struct buffer seen = {0};
@@ -258,7 +258,7 @@ static void appends_within_the_reserved_room_take_no_more_of_the_disk(void **sta
     buffer_deinit(&seen);
 }
 
-// In a child with a disk of its own. 0: as it should be; 99: this machine lets us mount none.
+// Runs in a child process on its own tmpfs. Returns 0 on success, or 99 if mounting is not permitted.
 static int fill_a_small_disk(struct world *world)
 {
     struct applog log;
@@ -274,19 +274,19 @@ static int fill_a_small_disk(struct world *world)
     if (!ballast_make(directory))
         return 2;
     int r = 0;
-    while (r == 0 && ballast_is_there(directory) && log.size_bytes < 16u << 20)
+    while (r == 0 && ballast_exists(directory) && log.size_bytes < 16u << 20)
         r = applog_append(&log, entry);
-    if (r != 0 || ballast_is_there(directory))
-        return 3; // the append that found the disk full succeeded all the same
+    if (r != 0 || ballast_exists(directory))
+        return 3; // the append that hit the full disk should have used the reserve file
     while (r == 0)
         r = applog_append(&log, entry);
     uint64_t size = log.size_bytes;
     if (r != -ENOSPC || applog_append(&log, bytes_of_text("small")) != 0 || log.size_bytes <= size)
-        return 4; // what is reserved is still there for a small entry
+        return 4; // a small entry should still fit in the preallocated space
     return 0;
 }
 
-static void a_full_disk_is_given_the_ballast(void **state)
+static void full_disk_releases_the_reserve_file(void **state)
 {
     int status;
     pid_t child = fork();
@@ -304,16 +304,14 @@ static void a_full_disk_is_given_the_ballast(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(what_was_appended_is_read_back, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(appended_entries_are_read_back, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_tail_torn_at_any_byte_costs_only_the_torn_entry, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_flipped_bit_costs_only_the_entry_it_is_in, set_up, tear_down),
         cmocka_unit_test_setup_teardown(another_kind_of_file_is_refused_and_left_alone, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(replacing_keeps_what_was_written_and_appends_go_on, set_up,
-                                        tear_down),
+        cmocka_unit_test_setup_teardown(replace_keeps_new_entries_and_allows_appends, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_failed_replacement_changes_nothing, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(appends_within_the_reserved_room_take_no_more_of_the_disk, set_up,
-                                        tear_down),
-        cmocka_unit_test_setup_teardown(a_full_disk_is_given_the_ballast, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(appends_use_preallocated_space, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(full_disk_releases_the_reserve_file, set_up, tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,4 +1,4 @@
-// test_arena.c - the ceiling holds, memory is zeroed and aligned, texts end.
+// test_arena.c - the arena allocator: size limit, zeroing, alignment and string termination.
 #include "proto/arena.h"
 
 #include <setjmp.h>
@@ -12,7 +12,7 @@ static void a_zeroed_arena_gives_nothing(void **state)
 {
     (void)state;
     struct arena arena = {0};
-    assert_null(arena_take(&arena, 1, 1));
+    assert_null(arena_alloc(&arena, 1, 1));
     assert_null(arena_text(&arena, bytes_of_text("")));
     arena_deinit(&arena);
 }
@@ -23,10 +23,10 @@ static void the_ceiling_is_reached_and_not_passed(void **state)
     struct arena arena = {0};
     arena_allow(&arena, 1000);
     assert_int_equal(arena.ceiling, 8000 + LIMIT_ARENA_BASE_SIZE);
-    while (arena_take(&arena, 1, 100))
+    while (arena_alloc(&arena, 1, 100))
         assert_true(arena.used <= arena.ceiling);
     assert_true(arena.ceiling - arena.used < 116);
-    assert_null(arena_take(&arena, 1, 1000));
+    assert_null(arena_alloc(&arena, 1, 1000));
     arena_deinit(&arena);
 }
 
@@ -35,10 +35,10 @@ static void several_decodes_add_up(void **state)
     (void)state;
     struct arena arena = {0};
     arena_allow(&arena, 0);
-    assert_null(arena_take(&arena, 2, LIMIT_ARENA_BASE_SIZE));
+    assert_null(arena_alloc(&arena, 2, LIMIT_ARENA_BASE_SIZE));
     arena_allow(&arena, 0);
-    assert_non_null(arena_take(&arena, 2, LIMIT_ARENA_BASE_SIZE));
-    assert_null(arena_take(&arena, 1, 1));
+    assert_non_null(arena_alloc(&arena, 2, LIMIT_ARENA_BASE_SIZE));
+    assert_null(arena_alloc(&arena, 1, 1));
     arena_deinit(&arena);
 }
 
@@ -47,10 +47,10 @@ static void sizes_that_overflow_are_refused(void **state)
     (void)state;
     struct arena arena = {0};
     arena_allow(&arena, 0);
-    assert_null(arena_take(&arena, SIZE_MAX / 2, 3));
-    assert_null(arena_take(&arena, 1, SIZE_MAX));
-    assert_null(arena_take(&arena, 1, SIZE_MAX - 15));
-    assert_non_null(arena_take(&arena, 0, 8));
+    assert_null(arena_alloc(&arena, SIZE_MAX / 2, 3));
+    assert_null(arena_alloc(&arena, 1, SIZE_MAX));
+    assert_null(arena_alloc(&arena, 1, SIZE_MAX - 15));
+    assert_non_null(arena_alloc(&arena, 0, 8));
     arena_deinit(&arena);
 }
 
@@ -61,7 +61,7 @@ static void memory_is_zeroed_aligned_and_kept_apart(void **state)
     uint8_t *taken[200];
     arena_allow(&arena, 4096);
     for (size_t i = 0; i < COUNT_OF(taken); i++) {
-        taken[i] = arena_take(&arena, i + 1, 1);
+        taken[i] = arena_alloc(&arena, i + 1, 1);
         assert_non_null(taken[i]);
         assert_int_equal((uintptr_t)taken[i] % alignof(max_align_t), 0);
         for (size_t j = 0; j <= i; j++)
@@ -75,7 +75,7 @@ static void memory_is_zeroed_aligned_and_kept_apart(void **state)
     arena_deinit(&arena);
 }
 
-static void texts_are_copied_and_ended(void **state)
+static void strings_are_copied_and_terminated(void **state)
 {
     (void)state;
     struct arena arena = {0};
@@ -98,7 +98,7 @@ int main(void)
         cmocka_unit_test(several_decodes_add_up),
         cmocka_unit_test(sizes_that_overflow_are_refused),
         cmocka_unit_test(memory_is_zeroed_aligned_and_kept_apart),
-        cmocka_unit_test(texts_are_copied_and_ended),
+        cmocka_unit_test(strings_are_copied_and_terminated),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,4 +1,4 @@
-// test_at.c - given instants: in order, each once, bounded.
+// test_at.c - tests triggers with a fixed list of instants: ordering, deduplication and limits.
 #include "node/core/calendar/at.h"
 #include "node/core/calendar/trigger_error.h"
 
@@ -12,7 +12,7 @@
 #include "proto/limits.h"
 #include "tests/calendar/is_due.h"
 
-static void instants_are_sorted_and_each_comes_once(void **state)
+static void instants_are_sorted_and_deduplicated(void **state)
 {
     (void)state;
     static const int64_t given[] = {3000, 1000, 2000, 1000, 3000};
@@ -34,7 +34,7 @@ static void instants_are_sorted_and_each_comes_once(void **state)
     at_deinit(&at);
 }
 
-static void the_ends_of_the_calendar_are_instants_too(void **state)
+static void minimum_and_maximum_times_are_valid(void **state)
 {
     (void)state;
     static const int64_t given[] = {LIMIT_WALL_MS_MAX, 0};
@@ -51,7 +51,7 @@ static void the_ends_of_the_calendar_are_instants_too(void **state)
     at_deinit(&at);
 }
 
-static void none_too_many_and_absurd_ones_are_refused(void **state)
+static void empty_oversized_and_out_of_range_lists_fail(void **state)
 {
     (void)state;
     int64_t many[LIMIT_INSTANT_COUNT_MAX + 1] = {0};
@@ -60,7 +60,7 @@ static void none_too_many_and_absurd_ones_are_refused(void **state)
     struct trigger_error error;
     assert_false(at_init(many, 0, &at, &error));
     assert_false(at_init(many, COUNT_OF(many), &at, &error));
-    assert_non_null(strstr(error.text, "allowed are 1-64"));
+    assert_non_null(strstr(error.text, "expected 1-64"));
     assert_false(at_init(&early, 1, &at, &error));
     assert_false(at_init(&late, 1, &at, &error));
     assert_non_null(strstr(error.text, "instant 1"));
@@ -72,9 +72,9 @@ static void none_too_many_and_absurd_ones_are_refused(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(instants_are_sorted_and_each_comes_once),
-        cmocka_unit_test(the_ends_of_the_calendar_are_instants_too),
-        cmocka_unit_test(none_too_many_and_absurd_ones_are_refused),
+        cmocka_unit_test(instants_are_sorted_and_deduplicated),
+        cmocka_unit_test(minimum_and_maximum_times_are_valid),
+        cmocka_unit_test(empty_oversized_and_out_of_range_lists_fail),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

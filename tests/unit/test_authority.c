@@ -1,4 +1,5 @@
-// test_authority.c - records of trust survive the journey, and what breaks a bound does not.
+// test_authority.c - tests that trust records round-trip through their codecs and that out-of-range values
+// are rejected.
 #include "tests/fuzz/round.h"
 #include "tests/unit/support_records.h"
 
@@ -25,7 +26,7 @@ static const struct public_key keys[] = {{{1}}, {{2}}, {{3}}, {{4}}, {{5}}, {{6}
 static const struct label labels[] = {{"role", "gateway"}, {"site", "Köln, Hürth"}, {"empty", ""}};
 static const struct label same_keys[] = {{"role", "a"}, {"role", "b"}};
 
-struct fixture { // keeps what a decoder returned
+struct fixture { // owns the memory that decoded records point to
     struct buffer body;
     struct arena arena;
 };
@@ -54,7 +55,7 @@ static struct genesis good_genesis(void)
                             .name = "katydids"};
 }
 
-static void genesis_survives(void **state)
+static void genesis_round_trips(void **state)
 {
     struct fixture *fixture = *state;
     struct genesis genesis = good_genesis(), decoded;
@@ -83,7 +84,7 @@ static void genesis_has_bounds(void **state)
     genesis.root_keys = twice;
     assert_false(accepts_genesis(&genesis));
     genesis = good_genesis();
-    genesis.threshold = 2; // this build checks one signature
+    genesis.threshold = 2; // this build supports only a threshold of 1
     assert_false(accepts_genesis(&genesis));
     genesis.threshold = 0;
     assert_false(accepts_genesis(&genesis));
@@ -108,7 +109,7 @@ static struct authority_entry good_operator(void)
     return entry;
 }
 
-static void operators_survive(void **state)
+static void operators_round_trip(void **state)
 {
     struct fixture *fixture = *state;
     struct authority_entry entry = good_operator(), decoded;
@@ -160,7 +161,7 @@ static void operators_have_bounds(void **state)
     assert_false(accepts_authority_entry(&entry));
 }
 
-static void revocations_voters_and_settings_survive(void **state)
+static void revocations_voters_and_settings_round_trip(void **state)
 {
     struct fixture *fixture = *state;
     static const struct node_id nodes[] = {{{1}}, {{2}}, {{3}}};
@@ -207,7 +208,7 @@ static void entries_have_bounds(void **state)
     entry.voters.node_count = 0;
     assert_false(accepts_authority_entry(&entry));
     entry.voters.node_count = 3;
-    nodes[2] = nodes[0]; // a voter counted twice would be a majority alone
+    nodes[2] = nodes[0]; // a duplicate voter could form a majority alone
     assert_false(accepts_authority_entry(&entry));
     entry.voters.node_count = 2;
     entry.number = LIMIT_AUTHORITY_COUNT_MAX + 1;
@@ -239,14 +240,15 @@ static void an_entry_makes_exactly_one_change(void **state)
     assert_int_equal(authority_entry_decode(bytes_of(none, sizeof none), &fixture->arena, &decoded), 1);
 }
 
-// At the top and inside a message inside a message: who skips a word here may grant what it takes away.
+// Unknown fields are rejected at every nesting level, because a decoder that skipped a restriction could
+// grant too many rights.
 static void unknown_fields_are_refused(void **state)
 {
     struct fixture *fixture = *state;
-    static const uint8_t later[] = {0xfa, 0x3e, 1, 'x'}; // field 1007
+    static const uint8_t unknown[] = {0xfa, 0x3e, 1, 'x'}; // field 1007
     struct genesis genesis = good_genesis();
     genesis_encode(&genesis, &fixture->body);
-    buffer_add(&fixture->body, later, sizeof later);
+    buffer_add(&fixture->body, unknown, sizeof unknown);
     assert_false(round_genesis(buffer_view(&fixture->body)));
 
     // Entry { number 1, previous, operator { key, name, scope { label { key, value, 1007 } } } }
@@ -254,8 +256,8 @@ static void unknown_fields_are_refused(void **state)
     struct buffer operator_ = {0}, entry = {0};
     uint8_t number_and_previous[2 + 2 + HASH_SIZE] = {0x08, 1, 0x12, HASH_SIZE};
     uint8_t key[2 + PUBLIC_KEY_SIZE] = {0x0a, PUBLIC_KEY_SIZE};
-    for (unsigned has_later = 0; has_later < 2; has_later++) {
-        uint8_t label_size = has_later ? sizeof label - 2 : 3;
+    for (unsigned has_unknown = 0; has_unknown < 2; has_unknown++) {
+        uint8_t label_size = has_unknown ? sizeof label - 2 : 3;
         buffer_clear(&operator_);
         buffer_add(&operator_, key, sizeof key);
         buffer_add(&operator_, "\x12\x01n\x1a", 4);
@@ -268,7 +270,7 @@ static void unknown_fields_are_refused(void **state)
         buffer_add_u8(&entry, 0x1a);
         buffer_add_u8(&entry, (uint8_t)operator_.size);
         buffer_add(&entry, operator_.data, operator_.size);
-        assert_int_equal(round_authority_entry(buffer_view(&entry)), !has_later);
+        assert_int_equal(round_authority_entry(buffer_view(&entry)), !has_unknown);
     }
     buffer_deinit(&operator_);
     buffer_deinit(&entry);
@@ -285,7 +287,7 @@ static struct invite good_invite(void)
                            .authority_number = 9};
 }
 
-static void invites_survive(void **state)
+static void invites_round_trip(void **state)
 {
     struct fixture *fixture = *state;
     struct invite invite = good_invite(), decoded;
@@ -314,7 +316,7 @@ static void invites_have_bounds(void **state)
         assert_false(accepts_invite(&invite));
     }
     invite = good_invite();
-    invite.uses = 0; // takes others back
+    invite.uses = 0; // an invite with 0 uses revokes earlier ones
     assert_true(accepts_invite(&invite));
     invite.uses = LIMIT_MEMBER_COUNT_MAX;
     assert_true(accepts_invite(&invite));
@@ -328,7 +330,7 @@ static void invites_have_bounds(void **state)
     assert_false(accepts_invite(&invite));
 }
 
-static void admissions_survive(void **state)
+static void admissions_round_trip(void **state)
 {
     struct fixture *fixture = *state;
     struct admission decoded, admission = {.invite = {{1}},
@@ -356,7 +358,7 @@ static void admissions_survive(void **state)
     assert_false(accepts_admission(&admission));
 }
 
-static void node_keys_survive(void **state)
+static void node_keys_round_trip(void **state)
 {
     struct fixture *fixture = *state;
     struct node_keys decoded,
@@ -373,7 +375,7 @@ static void node_keys_survive(void **state)
     assert_true(accepts_node_keys(&node_keys));
 }
 
-static void node_records_survive(void **state)
+static void node_records_round_trip(void **state)
 {
     struct fixture *fixture = *state;
     static const char *const roles[] = {"voter", "keeper"};
@@ -404,7 +406,7 @@ static void node_records_have_bounds(void **state)
     (void)state;
     struct label many[LIMIT_LABEL_COUNT_MAX + 1] = {0};
     const char *roles[LIMIT_ROLE_COUNT_MAX + 1];
-    for (size_t i = 0; i < COUNT_OF(many); i++) // each as small as it may be
+    for (size_t i = 0; i < COUNT_OF(many); i++) // labels of minimum size
         many[i].key[0] = (char)(i < 26 ? 'A' + i : 'a' + i - 26);
     for (size_t i = 0; i < COUNT_OF(roles); i++)
         roles[i] = "r";
@@ -424,13 +426,13 @@ static void node_records_have_bounds(void **state)
     assert_false(accepts_node_record(&record));
 }
 
-static void ids_have_exactly_their_size(void **state)
+static void ids_of_the_wrong_size_are_refused(void **state)
 {
     struct fixture *fixture = *state;
     struct genesis genesis = good_genesis();
     genesis_encode(&genesis, &fixture->body);
     assert_true(round_genesis(buffer_view(&fixture->body)));
-    // The first key is shortened by a byte: its length, then the rest moved up.
+    // Shorten the first key by one byte: decrement its length and shift the remaining bytes.
     fixture->body.data[1]--;
     memmove(fixture->body.data + 2, fixture->body.data + 3, fixture->body.size - 3);
     fixture->body.size--;
@@ -470,21 +472,21 @@ static void labels_are_found_and_covered(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        WITH_FIXTURE(genesis_survives),
+        WITH_FIXTURE(genesis_round_trips),
         WITH_FIXTURE(genesis_has_bounds),
-        WITH_FIXTURE(operators_survive),
+        WITH_FIXTURE(operators_round_trip),
         WITH_FIXTURE(operators_have_bounds),
-        WITH_FIXTURE(revocations_voters_and_settings_survive),
+        WITH_FIXTURE(revocations_voters_and_settings_round_trip),
         WITH_FIXTURE(entries_have_bounds),
         WITH_FIXTURE(an_entry_makes_exactly_one_change),
         WITH_FIXTURE(unknown_fields_are_refused),
-        WITH_FIXTURE(invites_survive),
+        WITH_FIXTURE(invites_round_trip),
         WITH_FIXTURE(invites_have_bounds),
-        WITH_FIXTURE(admissions_survive),
-        WITH_FIXTURE(node_keys_survive),
-        WITH_FIXTURE(node_records_survive),
+        WITH_FIXTURE(admissions_round_trip),
+        WITH_FIXTURE(node_keys_round_trip),
+        WITH_FIXTURE(node_records_round_trip),
         WITH_FIXTURE(node_records_have_bounds),
-        WITH_FIXTURE(ids_have_exactly_their_size),
+        WITH_FIXTURE(ids_of_the_wrong_size_are_refused),
         WITH_FIXTURE(bombs_of_empty_messages_are_refused),
         WITH_FIXTURE(labels_are_found_and_covered),
     };

@@ -1,4 +1,4 @@
-// test_authority_log.c - the root's log: what it takes, what it refuses, and what a fork comes to.
+// test_authority_log.c - the authority log: accepted and rejected entries, revocations and forks.
 #include "crdt/authority_log.h"
 #include "tests/unit/support_trust.h"
 
@@ -15,7 +15,7 @@ static int add(struct authority_log *log, const struct buffer *envelope)
     return authority_log_add(log, buffer_view(envelope), &needed);
 }
 
-// The last value set on the chain in force.
+// Returns the last value of a setting on the active chain, or NULL.
 static const char *find_setting(const struct authority_log *log, const char *key)
 {
     for (size_t i = log->chain_count; i-- > 0;) {
@@ -56,7 +56,7 @@ static void genesis_alone_is_a_log(void **state)
     support_trust_deinit(&trust);
 }
 
-static void another_fleet_s_genesis_is_refused(void **state)
+static void genesis_of_another_fleet_is_rejected(void **state)
 {
     (void)state;
     struct support_trust trust;
@@ -71,13 +71,13 @@ static void another_fleet_s_genesis_is_refused(void **state)
     trust.genesis.size /= 2;
     assert_int_equal(authority_log_init(&log, buffer_view(&trust.genesis), &trust.fleet),
                      AUTHORITY_LOG_MALFORMED);
-    authority_log_deinit(&log); // zeroed by the failure
+    authority_log_deinit(&log); // safe, because the failed init zeroed the log
     support_trust_deinit(&trust);
 }
 
 // --- a chain -----------------------------------------------------------------
 
-static void entries_come_in_order_or_name_what_is_missing(void **state)
+static void gap_reports_the_missing_entry(void **state)
 {
     (void)state;
     struct support_trust trust;
@@ -105,7 +105,7 @@ static void entries_come_in_order_or_name_what_is_missing(void **state)
     assert_string_equal(operator_of(&log, SUPPORT_BOB)->name, "operator-3");
 
     assert_int_equal(log.entry_count, 3);
-    for (size_t i = 0; i < 3; i++) // what we send on is what we got
+    for (size_t i = 0; i < 3; i++) // envelopes are stored byte for byte
         assert_true(bytes_equal(buffer_view(&log.entries[i]->envelope), buffer_view(&entries[i])));
     assert_int_equal(authority_log_index_of(&log, 2), 1);
     for (size_t i = 0; i < 3; i++)
@@ -125,7 +125,7 @@ static void only_the_root_signs(void **state)
     struct authority_log_head head = authority_log_get_head(&trust.log);
     support_sign_entry(&alice, 2, &head.id.hash, setting("red"), &envelope);
     assert_int_equal(add(&trust.log, &envelope), AUTHORITY_LOG_NOT_ROOT);
-    // Alice writes the root's id into the header: the signature does not hold.
+    // Alice puts the root's id in the header, which makes the signature invalid.
     struct node_id root = node_id_of(&trust.root.key);
     memcpy(envelope.data + 2, root.b, sizeof root.b);
     assert_int_equal(add(&trust.log, &envelope), AUTHORITY_LOG_FORGED);
@@ -146,7 +146,8 @@ static void the_same_root_of_another_fleet_is_refused(void **state)
     assert_int_equal(add(&trust.log, &envelope), AUTHORITY_LOG_FORGED);
     buffer_clear(&envelope);
     support_sign_entry(&trust.root, 1, &elsewhere.fleet.hash, setting("red"), &envelope);
-    assert_int_equal(add(&trust.log, &envelope), AUTHORITY_LOG_MALFORMED); // follows another genesis
+    // The parent is another fleet's genesis
+    assert_int_equal(add(&trust.log, &envelope), AUTHORITY_LOG_MALFORMED);
     buffer_deinit(&envelope);
     support_trust_deinit(&trust);
 }
@@ -175,7 +176,7 @@ static void every_flipped_bit_is_refused(void **state)
     support_trust_deinit(&trust);
 }
 
-static void the_last_word_counts_for_settings_and_scopes(void **state)
+static void latest_setting_and_scope_apply(void **state)
 {
     (void)state;
     struct support_trust trust;
@@ -213,7 +214,7 @@ static void revoke_keeping(struct support_trust *trust, uint8_t number, const st
     support_trust_entry(trust, entry, NULL);
 }
 
-static void a_long_revocation_holds_from_its_last_part_on(void **state)
+static void multipart_revocation_applies_after_its_last_part(void **state)
 {
     (void)state;
     struct support_trust trust;
@@ -222,18 +223,18 @@ static void a_long_revocation_holds_from_its_last_part_on(void **state)
     const struct hash records[] = {{{1}}, {{2}}, {{3}}};
     const struct record_prefix keep[] = {support_prefix(&records[0]), support_prefix(&records[1]),
                                          support_prefix(&records[2])};
-    revoke_keeping(&trust, SUPPORT_BOB, &keep[0], 1, true); // never ended: nothing
+    revoke_keeping(&trust, SUPPORT_BOB, &keep[0], 1, true); // an unfinished revocation has no effect
     revoke_keeping(&trust, SUPPORT_ALICE, &keep[1], 1, true);
     assert_null(revocation_of(&trust.log, SUPPORT_ALICE));
     revoke_keeping(&trust, SUPPORT_ALICE, &keep[2], 1, false);
     assert_null(revocation_of(&trust.log, SUPPORT_BOB));
     const struct authority_log_revocation *revocation = revocation_of(&trust.log, SUPPORT_ALICE);
-    assert_false(authority_log_keeps(revocation, &records[0])); // of another key's
+    assert_false(authority_log_keeps(revocation, &records[0])); // this record was listed for another key
     assert_true(authority_log_keeps(revocation, &records[1]) && authority_log_keeps(revocation, &records[2]));
     support_trust_deinit(&trust);
 }
 
-static void a_revocation_only_grows(void **state)
+static void repeated_revocations_intersect_kept_records(void **state)
 {
     (void)state;
     struct support_trust trust;
@@ -248,7 +249,8 @@ static void a_revocation_only_grows(void **state)
     const struct record_prefix others[] = {support_prefix(&records[1]), support_prefix(&records[2])};
     revoke_keeping(&trust, SUPPORT_ALICE, others, 2, false);
     revocation = revocation_of(&trust.log, SUPPORT_ALICE);
-    assert_true(authority_log_keeps(revocation, &records[1])); // what both name
+    // Only records listed by both revocations stay valid
+    assert_true(authority_log_keeps(revocation, &records[1]));
     assert_false(authority_log_keeps(revocation, &records[0]) ||
                  authority_log_keeps(revocation, &records[2]));
     support_trust_entry(&trust, support_revoke(SUPPORT_NODE, 70), NULL);
@@ -256,7 +258,8 @@ static void a_revocation_only_grows(void **state)
     struct node_id node = node_id_of(&signer.key);
     assert_true(operator_of(&trust.log, SUPPORT_ALICE)->is_revoked);
     assert_int_equal(authority_log_find_revocation(&trust.log, &node)->stamp, 70);
-    assert_null(authority_log_find_key(&trust.log, &node)); // revoked, and still no signer of ours
+    // Revoking a node key does not make it a known signer
+    assert_null(authority_log_find_key(&trust.log, &node));
     support_trust_deinit(&trust);
 }
 
@@ -278,7 +281,8 @@ static void a_revoked_root_signs_nothing_further(void **state)
 
 enum { FORK_ENTRY_COUNT = 6 };
 
-// Two branches after entry 1: 2a makes Carol, 3a sets; 2b revokes Bob, 3b sets; and a third, 2c.
+// Signs three branches after entry 1. Branch a adds Carol, revokes a node and changes a setting; b revokes
+// Bob and changes a setting; c changes a setting.
 static void sign_fork(const struct support_trust *trust, const struct hash *first, struct buffer *entries)
 {
     struct scope all = support_scope_all();
@@ -303,7 +307,7 @@ static void log_dump(const struct authority_log *log, char *out, size_t size)
              color ? color : "-");
 }
 
-// Adds whatever follows something known until nothing does, in the order of `order`.
+// Adds the entries in the given order, retrying those whose parent is missing.
 static void add_in_order(struct authority_log *log, const struct buffer *entries, const size_t *order,
                          size_t count)
 {
@@ -385,10 +389,10 @@ static void at_a_fork_the_revocation_wins_and_both_branches_revocations_stay(voi
     assert_false(trust.log.has_fork);
     assert_int_equal(add(&trust.log, &entries[3]), AUTHORITY_LOG_FORK);
     assert_true(trust.log.has_fork);
-    assert_null(operator_of(&trust.log, SUPPORT_CAROL)); // her branch lost
+    assert_null(operator_of(&trust.log, SUPPORT_CAROL)); // the branch that added Carol lost
     assert_true(operator_of(&trust.log, SUPPORT_BOB)->is_revoked);
-    assert_int_equal(trust.log.revocation_count, 2);   // the lost branch's revocation of a node stays
-    assert_int_equal(add(&trust.log, &entries[2]), 0); // the lost branch grows and stays lost
+    assert_int_equal(trust.log.revocation_count, 2);   // the revocation on the losing branch still applies
+    assert_int_equal(add(&trust.log, &entries[2]), 0); // extending the losing branch does not make it win
     assert_null(find_setting(&trust.log, "color"));
     assert_int_equal(add(&trust.log, &entries[4]), 0);
     assert_string_equal(find_setting(&trust.log, "color"), "b");
@@ -398,7 +402,7 @@ static void at_a_fork_the_revocation_wins_and_both_branches_revocations_stay(voi
     support_trust_deinit(&trust);
 }
 
-static void a_fork_asks_back_to_where_it_parted(void **state)
+static void gap_on_a_branch_requests_back_to_the_fork(void **state)
 {
     (void)state;
     struct support_trust trust;
@@ -440,18 +444,18 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(genesis_alone_is_a_log),
-        cmocka_unit_test(another_fleet_s_genesis_is_refused),
-        cmocka_unit_test(entries_come_in_order_or_name_what_is_missing),
+        cmocka_unit_test(genesis_of_another_fleet_is_rejected),
+        cmocka_unit_test(gap_reports_the_missing_entry),
         cmocka_unit_test(only_the_root_signs),
         cmocka_unit_test(the_same_root_of_another_fleet_is_refused),
         cmocka_unit_test(every_flipped_bit_is_refused),
-        cmocka_unit_test(the_last_word_counts_for_settings_and_scopes),
-        cmocka_unit_test(a_revocation_only_grows),
-        cmocka_unit_test(a_long_revocation_holds_from_its_last_part_on),
+        cmocka_unit_test(latest_setting_and_scope_apply),
+        cmocka_unit_test(repeated_revocations_intersect_kept_records),
+        cmocka_unit_test(multipart_revocation_applies_after_its_last_part),
         cmocka_unit_test(a_revoked_root_signs_nothing_further),
         cmocka_unit_test(a_fork_comes_out_the_same_in_every_order),
         cmocka_unit_test(at_a_fork_the_revocation_wins_and_both_branches_revocations_stay),
-        cmocka_unit_test(a_fork_asks_back_to_where_it_parted),
+        cmocka_unit_test(gap_on_a_branch_requests_back_to_the_fork),
         cmocka_unit_test(the_log_is_bounded),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,4 +1,4 @@
-// test_batch.c - files that changed together are told by name, each once, as many as fit.
+// test_batch.c - tests of batching file changes into watcher reports.
 #include "node/io/watch/batch.h"
 #include "proto/definition.h"
 
@@ -12,7 +12,7 @@
 static struct batch batch;
 static struct watch_report report;
 
-static int forget(void **state)
+static int tear_down(void **state)
 {
     (void)state;
     batch_deinit(&batch);
@@ -27,8 +27,8 @@ static void add(uint32_t what, const char *name)
     batch_add(&batch, &change);
 }
 
-// As "1 a, 4 b".
-static const char *told(void)
+// Builds the report and formats it like "1 a, 4 b".
+static const char *format_report(void)
 {
     static char text[512];
     uint32_t what;
@@ -42,19 +42,19 @@ static const char *told(void)
     return text;
 }
 
-static void each_file_is_told_once_with_what_it_did_last(void **state)
+static void each_file_is_reported_once_with_its_last_change(void **state)
 {
     (void)state;
     add(DEFINITION_FILE_CREATE, "b");
     add(DEFINITION_FILE_CREATE, "a");
-    add(DEFINITION_FILE_CHANGE, "b"); // who writes to a new file is still making it
+    add(DEFINITION_FILE_CHANGE, "b"); // a modification does not replace the creation
     add(DEFINITION_FILE_REMOVE, "a");
     add(DEFINITION_FILE_CHANGE, "");
-    assert_string_equal(told(), "2 , 4 a, 1 b");
+    assert_string_equal(format_report(), "2 , 4 a, 1 b");
     assert_int_equal(report.count, 3);
 }
 
-static void what_does_not_fit_is_counted(void **state)
+static void overflowing_changes_are_counted(void **state)
 {
     (void)state;
     char name[NAME_MAX + 1];
@@ -75,38 +75,38 @@ static void what_does_not_fit_is_counted(void **state)
     assert_int_equal(report.count, 3000 + BATCH_COUNT_MAX);
 }
 
-static void a_report_of_a_user_who_lies_is_refused(void **state)
+static void forged_report_is_rejected(void **state)
 {
     (void)state;
     add(DEFINITION_FILE_CREATE, "a");
     batch_report(&batch, &report);
-    struct watch_report lies = report;
-    assert_true(watch_report_is_valid(&lies));
-    lies.names[0] = 3;
-    assert_false(watch_report_is_valid(&lies));
-    lies = report, lies.names[1] = '/';
-    assert_false(watch_report_is_valid(&lies));
-    lies = report, lies.size = sizeof lies.names + 1;
-    assert_false(watch_report_is_valid(&lies));
-    lies = report, lies.size = 2; // no end
-    assert_false(watch_report_is_valid(&lies));
-    lies = report, lies.named = 2, lies.count = 2;
-    assert_false(watch_report_is_valid(&lies));
-    lies = report, lies.count = 0;
-    assert_false(watch_report_is_valid(&lies));
-    lies = report, lies.size = 0, lies.named = 0;
-    assert_false(watch_report_is_valid(&lies));
-    memset(&lies, 0xff, sizeof lies);
-    assert_false(watch_report_is_valid(&lies));
+    struct watch_report forged = report;
+    assert_true(watch_report_is_valid(&forged));
+    forged.names[0] = 3;
+    assert_false(watch_report_is_valid(&forged));
+    forged = report, forged.names[1] = '/';
+    assert_false(watch_report_is_valid(&forged));
+    forged = report, forged.size = sizeof forged.names + 1;
+    assert_false(watch_report_is_valid(&forged));
+    forged = report, forged.size = 2; // the name lacks its terminator
+    assert_false(watch_report_is_valid(&forged));
+    forged = report, forged.named = 2, forged.count = 2;
+    assert_false(watch_report_is_valid(&forged));
+    forged = report, forged.count = 0;
+    assert_false(watch_report_is_valid(&forged));
+    forged = report, forged.size = 0, forged.named = 0;
+    assert_false(watch_report_is_valid(&forged));
+    memset(&forged, 0xff, sizeof forged);
+    assert_false(watch_report_is_valid(&forged));
 }
 
 int main(void)
 {
-#define TEST(name) cmocka_unit_test_teardown(name, forget)
+#define TEST(name) cmocka_unit_test_teardown(name, tear_down)
     const struct CMUnitTest tests[] = {
-        TEST(each_file_is_told_once_with_what_it_did_last),
-        TEST(what_does_not_fit_is_counted),
-        TEST(a_report_of_a_user_who_lies_is_refused),
+        TEST(each_file_is_reported_once_with_its_last_change),
+        TEST(overflowing_changes_are_counted),
+        TEST(forged_report_is_rejected),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

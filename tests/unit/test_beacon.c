@@ -1,3 +1,4 @@
+// test_beacon.c - discovery beacons are readable only within the fleet and reject tampering.
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -9,12 +10,12 @@
 #include "proto/beacon.h"
 
 static const struct fleet_id ours = {{{1}}}, theirs = {{{2}}};
-static const struct beacon lonely = {{{7, 8, 9}}, true}, searching = {{{7, 8, 9}}, false};
+static const struct beacon isolated = {{{7, 8, 9}}, true}, searching = {{{7, 8, 9}}, false};
 
-static struct buffer sealed(const struct fleet_id *fleet, const struct beacon *beacon, uint8_t chance)
+static struct buffer sealed(const struct fleet_id *fleet, const struct beacon *beacon, uint8_t seed)
 {
     uint8_t key[BEACON_KEY_SIZE];
-    const struct datagram_nonce nonce = {{chance}};
+    const struct datagram_nonce nonce = {{seed}};
     struct buffer packet = {0};
     beacon_key(fleet, key);
     beacon_seal(beacon, key, &nonce, &packet);
@@ -28,40 +29,40 @@ static bool opens(const struct fleet_id *fleet, struct bytes packet, struct beac
     return beacon_open(packet, key, ret);
 }
 
-static void its_fleet_reads_who_calls(void **state)
+static void only_own_fleet_can_read_a_beacon(void **state)
 {
     (void)state;
-    const struct beacon *beacons[] = {&lonely, &searching};
+    const struct beacon *beacons[] = {&isolated, &searching};
     for (size_t i = 0; i < COUNT_OF(beacons); i++) {
         struct buffer packet = sealed(&ours, beacons[i], 1);
         struct beacon read;
         assert_true(opens(&ours, buffer_view(&packet), &read));
         assert_true(node_id_equal(&read.sender, &beacons[i]->sender));
-        assert_int_equal(read.is_lonely, beacons[i]->is_lonely);
+        assert_int_equal(read.is_isolated, beacons[i]->is_isolated);
         assert_false(opens(&theirs, buffer_view(&packet), &read));
         buffer_deinit(&packet);
     }
 }
 
-// Nothing but the first byte is alike in two calls of one node, and no answer is larger than a call.
-static void strangers_learn_nothing(void **state)
+// Two beacons of one node must look unrelated, and have the fixed size that prevents amplification.
+static void beacons_are_unlinkable(void **state)
 {
     (void)state;
-    struct buffer one = sealed(&ours, &lonely, 1), other = sealed(&ours, &lonely, 2);
+    struct buffer one = sealed(&ours, &isolated, 1), other = sealed(&ours, &isolated, 2);
     size_t alike = 0;
     assert_int_equal(one.size, BEACON_SIZE);
     assert_int_equal(other.size, BEACON_SIZE);
     for (size_t i = 1 + DATAGRAM_NONCE_SIZE; i < BEACON_SIZE; i++)
         alike += one.data[i] == other.data[i];
-    assert_in_range(alike, 0, 8); // by chance one in 256
+    assert_in_range(alike, 0, 8); // each byte matches by chance with probability 1/256
     buffer_deinit(&one);
     buffer_deinit(&other);
 }
 
-static void whatever_was_changed_is_no_beacon(void **state)
+static void modified_beacon_is_rejected(void **state)
 {
     (void)state;
-    struct buffer packet = sealed(&ours, &lonely, 1);
+    struct buffer packet = sealed(&ours, &isolated, 1);
     struct beacon read;
     for (size_t i = 0; i < packet.size; i++) {
         packet.data[i] ^= 1;
@@ -75,9 +76,9 @@ static void whatever_was_changed_is_no_beacon(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(its_fleet_reads_who_calls),
-        cmocka_unit_test(strangers_learn_nothing),
-        cmocka_unit_test(whatever_was_changed_is_no_beacon),
+        cmocka_unit_test(only_own_fleet_can_read_a_beacon),
+        cmocka_unit_test(beacons_are_unlinkable),
+        cmocka_unit_test(modified_beacon_is_rejected),
     };
     return sodium_init() < 0 ? 1 : cmocka_run_group_tests(tests, NULL, NULL);
 }

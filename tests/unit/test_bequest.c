@@ -1,4 +1,4 @@
-// test_bequest.c - what a runner leaves is read by the versions before and after it.
+// test_bequest.c - tests that the runner's upgrade state is compatible with older and newer versions.
 #include "node/io/runner/bequest.h"
 
 #include <setjmp.h>
@@ -7,7 +7,8 @@
 
 #include <cmocka.h>
 
-// Form 1 of fill(). Should this have to change, it is a new form, and this one must still be read.
+// The state built by fill(), encoded in format 1. Never edit this: a change is a new format, and format 1
+// must stay readable.
 static const char FORM_1[] =
     "01000000012000000003000000040000000500000006000000de0300000000000007000000ffffffff021c00000002002f63"
     "02006b2d010000000c00000000000000000000000000000003080000000b0000000000000004cc0100000102000000000000"
@@ -28,7 +29,7 @@ enum {
     ERRORS,
     LIFELINE,
     RUN_AT = 3
-}; // descriptors that nobody has; the place of the run's part
+}; // unused descriptor numbers; RUN_AT is the index of the run's section
 
 struct world {
     struct agent_dir dir;
@@ -52,42 +53,42 @@ static void free_world(struct world *world)
     for (size_t i = 0; i < world->processes.count; i++)
         free(world->processes.items[i]);
     free(world->processes.items);
-    free(world->processes.house.tree.dying);
+    free(world->processes.shared.tree.dying);
     free(world->watches.items);
     free(world);
 }
 
 static void fill(struct world *world)
 {
-    struct cgroup_tree *tree = &world->processes.house.tree;
+    struct cgroup_tree *tree = &world->processes.shared.tree;
     world->dir = (struct agent_dir){.directory = 3, .runner = 4, .net = 5, .lock = 6, .network_user = 990};
     world->control = 7;
     world->asker = -1;
     *tree = (struct cgroup_tree){.own = "/c", .prefix = "k-", .has_memory = true, .last_number = 12};
     *APPEND(tree->dying, tree->dying_count, tree->dying_capacity) = 11;
-    processes_add(
-        &world->processes,
-        &(struct processes_run){.id = {{1, 2}},
-                                .job = {{3}},
-                                .state = PROCESSES_STOPPING,
-                                .cause = PROCESSES_CANCELLED,
+    processes_add(&world->processes,
+                  &(struct processes_run){
+                      .id = {{1, 2}},
+                      .job = {{3}},
+                      .state = PROCESSES_STOPPING,
+                      .cause = PROCESSES_CANCELLED,
+                      .pid = 4242,
+                      .output = OUTPUT,
+                      .errors = ERRORS,
+                      .parent_death = {{LIFELINE, LIFELINE + 1}},
+                      .consumed = {100, 200},
+                      .grace_ms = 5000,
+                      .deadline_ms = 77000,
+                      .keeps_background = true,
+                      .limits = {.cgroup = 12, .memory = CAGE_CGROUP, .memory_limit_bytes = 1 << 20},
+                      .frame = {.kind = FRAME_STARTED,
+                                .run = {{1, 2}},
                                 .pid = 4242,
-                                .output = OUTPUT,
-                                .errors = ERRORS,
-                                .lifeline = {{LIFELINE, LIFELINE + 1}},
-                                .taken = {100, 200},
-                                .grace_ms = 5000,
-                                .deadline_ms = 77000,
-                                .keeps_background = true,
-                                .cage = {.cgroup = 12, .memory = CAGE_CGROUP, .memory_limit_bytes = 1 << 20},
-                                .frame = {.kind = FRAME_STARTED,
-                                          .run = {{1, 2}},
-                                          .pid = 4242,
-                                          .user_ms = 30,
-                                          .frozen_ms = 40,
-                                          .start = {.cause = FRAME_SCHEDULED, .attempt = 2}}});
+                                .user_ms = 30,
+                                .frozen_ms = 40,
+                                .start = {.cause = FRAME_SCHEDULED, .attempt = 2}}});
     watches_adopt(&world->watches,
-                  &(struct watches_item){.trigger = 1, .pid = 4343, .output = -1, .trouble = "waits"});
+                  &(struct watches_item){.trigger = 1, .pid = 4343, .output = -1, .error = "waits"});
 }
 
 static struct buffer form_1(void)
@@ -99,11 +100,12 @@ static struct buffer form_1(void)
     return bytes;
 }
 
-// The same parts, the run's longer or shorter by so many bytes, and one of an unknown kind behind each.
+// Returns FORM_1 with the run's section resized by `change` bytes and a section of unknown kind inserted
+// after every section.
 static struct buffer vary(int change)
 {
-    struct buffer whole = form_1(), out = {0};
-    struct reader reader = reader_of(buffer_view(&whole));
+    struct buffer original = form_1(), out = {0};
+    struct reader reader = reader_of(buffer_view(&original));
     buffer_add_u32(&out, reader_u32(&reader));
     for (int at = 0; reader.rest.size; at++) {
         buffer_add_u8(&out, reader_u8(&reader));
@@ -114,12 +116,12 @@ static struct buffer vary(int change)
             buffer_add_u8(&out, i < members.size ? members.data[i] : 0xff);
         buffer_add(&out, "\xf0\x01\x00\x00\x00!", 6);
     }
-    buffer_deinit(&whole);
+    buffer_deinit(&original);
     return out;
 }
 
-// What is read, written again.
-static struct buffer pass(struct buffer input)
+// Decodes and frees `input`, and returns it encoded again. Returns an empty buffer if decoding fails.
+static struct buffer reencode(struct buffer input)
 {
     struct world *world = new_world();
     struct buffer out = {0};
@@ -144,41 +146,41 @@ static void assert_filled(struct buffer got, bool keeps_background)
     free_world(world);
 }
 
-static void the_first_form_is_read(void **state)
+static void format_1_is_decoded(void **state)
 {
     (void)state;
-    assert_filled(pass(form_1()), true);
+    assert_filled(reencode(form_1()), true);
 }
 
-static void what_a_later_version_adds_is_passed_over(void **state)
+static void unknown_sections_and_fields_are_skipped(void **state)
 {
     (void)state;
-    assert_filled(pass(vary(9)), true);
+    assert_filled(reencode(vary(9)), true);
 }
 
-static void what_an_earlier_version_lacks_is_zero(void **state)
+static void missing_fields_default_to_zero(void **state)
 {
     (void)state;
-    assert_filled(pass(vary(-1)), false);
+    assert_filled(reencode(vary(-1)), false);
 }
 
-static void another_form_or_a_torn_one_is_refused(void **state)
+static void newer_format_or_truncated_input_is_refused(void **state)
 {
     (void)state;
-    struct buffer later = form_1(), torn = form_1();
-    later.data[0] = BEQUEST_FORM_NEWEST + 1;
-    torn.size--;
-    assert_int_equal(pass(later).size, 0);
-    assert_int_equal(pass(torn).size, 0);
+    struct buffer later = form_1(), truncated = form_1();
+    later.data[0] = BEQUEST_FORMAT_MAX + 1;
+    truncated.size--;
+    assert_int_equal(reencode(later).size, 0);
+    assert_int_equal(reencode(truncated).size, 0);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(the_first_form_is_read),
-        cmocka_unit_test(what_a_later_version_adds_is_passed_over),
-        cmocka_unit_test(what_an_earlier_version_lacks_is_zero),
-        cmocka_unit_test(another_form_or_a_torn_one_is_refused),
+        cmocka_unit_test(format_1_is_decoded),
+        cmocka_unit_test(unknown_sections_and_fields_are_skipped),
+        cmocka_unit_test(missing_fields_default_to_zero),
+        cmocka_unit_test(newer_format_or_truncated_input_is_refused),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

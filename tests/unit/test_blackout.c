@@ -1,4 +1,5 @@
-// test_blackout.c - at what times a job may not run: where such a stretch ends, and what is said of it.
+// test_blackout.c - tests blackouts, the periods in which a job may not run: when they end and how they are
+// described.
 #include "node/core/calendar/due.h"
 #include "node/core/calendar/trigger_error.h"
 #include "node/core/calendar/zone.h"
@@ -48,14 +49,16 @@ static void a_blackout_ends_at_the_first_instant_outside(void **state)
     due_free(due);
 }
 
-static void blackouts_that_run_into_each_other_end_together(void **state)
+static void overlapping_and_adjacent_blackouts_merge(void **state)
 {
     (void)state;
     const struct definition_blackout chain[] = {
-        {.from_ms = FIRST_MS + 90 * MINUTE_MS, .length_ms = HOUR_MS}, // begins within the next one
-        {.from_ms = FIRST_MS + HOUR_MS, .length_ms = HOUR_MS},        // begins as the next one ends
+        // Starts inside the blackout listed next
+        {.from_ms = FIRST_MS + 90 * MINUTE_MS, .length_ms = HOUR_MS},
+        // Starts exactly when the blackout listed next ends
+        {.from_ms = FIRST_MS + HOUR_MS, .length_ms = HOUR_MS},
         {.from_ms = FIRST_MS, .length_ms = HOUR_MS},
-        {.from_ms = FIRST_MS + 151 * MINUTE_MS, .length_ms = HOUR_MS}, // a minute late
+        {.from_ms = FIRST_MS + 151 * MINUTE_MS, .length_ms = HOUR_MS}, // starts a minute after the others end
     };
     const struct definition definition = with_blackouts(chain, COUNT_OF(chain));
     struct due *due = open_due(&definition);
@@ -63,14 +66,15 @@ static void blackouts_that_run_into_each_other_end_together(void **state)
     due_free(due);
 }
 
-static void people_read_until_when_the_blackout_lasts(void **state)
+static void explanation_gives_the_end_of_the_blackout(void **state)
 {
     (void)state;
     const struct definition_blackout one = {.from_ms = FIRST_MS, .length_ms = HOUR_MS};
     const struct definition definition = with_blackouts(&one, 1);
     struct reason_text text;
     struct trigger_state slots[2] = {{.trigger = 0}, {.trigger = 1, .compiled = open_due(&definition)}};
-    const struct job job = {.triggers = slots, .trigger_count = COUNT_OF(slots)}; // the first has no calendar
+    // The first trigger has no calendar
+    const struct job job = {.triggers = slots, .trigger_count = COUNT_OF(slots)};
     text = reason_text(blackout_explain(&job, FIRST_MS).packed);
     assert_string_equal(text.text, "blackout until 2027-01-15T09:00:00.000Z");
     text = reason_text(blackout_explain(&job, FIRST_MS + HOUR_MS).packed);
@@ -78,7 +82,7 @@ static void people_read_until_when_the_blackout_lasts(void **state)
     jobs_clear_trigger(&slots[1]);
 }
 
-static void one_that_never_ends_is_told_as_at_least(void **state)
+static void endless_blackout_is_described_as_at_least(void **state)
 {
     (void)state;
     const struct definition_blackout always = {.expression = "* * * * *", .length_ms = MINUTE_MS};
@@ -88,7 +92,7 @@ static void one_that_never_ends_is_told_as_at_least(void **state)
     const struct job job = {.triggers = &slot, .trigger_count = 1};
     text = reason_text(blackout_explain(&job, FIRST_MS).packed);
     assert_memory_equal(text.text, "blackout until at least 2027-01-1", 33);
-    assert_int_equal(text.text[strlen(text.text) - 1], 'Z'); // whole
+    assert_int_equal(text.text[strlen(text.text) - 1], 'Z'); // the timestamp is not truncated
     jobs_clear_trigger(&slot);
 }
 
@@ -96,11 +100,11 @@ static struct trigger_state limits_of(const struct definition *definition)
 {
     struct trigger_state slot = {0};
     struct trigger_error error;
-    assert_int_equal(blackout_open(definition, zone_utc(), &slot.barred, &error), 0);
+    assert_int_equal(blackout_open(definition, zone_utc(), &slot.blackout, &error), 0);
     return slot;
 }
 
-static void what_happens_outside_the_bounds_starts_nothing(void **state)
+static void events_outside_the_allowed_times_are_skipped(void **state)
 {
     (void)state;
     const struct definition_blackout one = {.from_ms = FIRST_MS, .length_ms = HOUR_MS};
@@ -115,12 +119,12 @@ static void what_happens_outside_the_bounds_starts_nothing(void **state)
     assert_string_equal(blackout_reason(&job, 0, FIRST_MS), REASON_CONST(BLACKOUT));
     assert_null(blackout_reason(&job, 0, FIRST_MS + 2 * HOUR_MS));
     assert_non_null(blackout_reason(&job, 0, FIRST_MS + 2 * HOUR_MS + 1));
-    assert_null(blackout_reason(&job, 1, FIRST_MS)); // an order has no trigger, and is obeyed
+    assert_null(blackout_reason(&job, 1, FIRST_MS)); // a manual run has no trigger and ignores blackouts
     assert_int_equal(blackout_slot_end_ms(&slot, FIRST_MS), FIRST_MS + HOUR_MS);
     jobs_clear_trigger(&slot);
 }
 
-static void a_job_that_sets_no_bounds_has_none(void **state)
+static void open_fails_without_valid_time_limits(void **state)
 {
     (void)state;
     struct definition definition = support_definition("backup");
@@ -140,11 +144,11 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_blackout_ends_at_the_first_instant_outside),
-        cmocka_unit_test(blackouts_that_run_into_each_other_end_together),
-        cmocka_unit_test(people_read_until_when_the_blackout_lasts),
-        cmocka_unit_test(one_that_never_ends_is_told_as_at_least),
-        cmocka_unit_test(what_happens_outside_the_bounds_starts_nothing),
-        cmocka_unit_test(a_job_that_sets_no_bounds_has_none),
+        cmocka_unit_test(overlapping_and_adjacent_blackouts_merge),
+        cmocka_unit_test(explanation_gives_the_end_of_the_blackout),
+        cmocka_unit_test(endless_blackout_is_described_as_at_least),
+        cmocka_unit_test(events_outside_the_allowed_times_are_skipped),
+        cmocka_unit_test(open_fails_without_valid_time_limits),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,4 +1,5 @@
-// test_book.c - whom the owner of a group asks, and who gets a permit.
+// test_book.c - tests a concurrency group's permit table: which nodes the owner polls and which runs get
+// permits.
 #include "node/core/group/book.h"
 
 #include <setjmp.h>
@@ -11,28 +12,28 @@ static const struct node_id NODES[] = {{{1}}, {{2}}, {{3}}};
 static struct book book;
 static uint64_t now_ms, serial;
 
-#define WANTS(number, most, name, ...)                                                                       \
+#define WANTS(number, max, name, ...)                                                                        \
     {                                                                                                        \
-        .id = number, .limit = most, .job = "main/" name, __VA_ARGS__                                        \
+        .id = number, .limit = max, .job = "main/" name, __VA_ARGS__                                         \
     }
-#define SAY(node, ...)                                                                                       \
-    say(node, (struct permit_list){.items = (struct permit_list_item[]){__VA_ARGS__},                        \
-                                   .count = COUNT_OF(((struct permit_list_item[]){__VA_ARGS__}))})
+#define REPORT(node, ...)                                                                                    \
+    report(node, (struct permit_list){.items = (struct permit_list_item[]){__VA_ARGS__},                     \
+                                      .count = COUNT_OF(((struct permit_list_item[]){__VA_ARGS__}))})
 
-static void say(size_t node, struct permit_list list)
+static void report(size_t node, struct permit_list list)
 {
     list.generation = list.generation ? list.generation : 1;
     list.serial = list.serial ? list.serial : ++serial;
-    book_hear(&book.pages[node], &list, now_ms);
+    book_receive(&book.rows[node], &list, now_ms);
 }
 
-// With what it has said before.
+// Answers the pending poll of `node` by repeating its previous permit list.
 static void answer(size_t node)
 {
-    struct permit_list list = book_tell(&book, &book.pages[node]);
-    assert_true(list.question);
+    struct permit_list list = book_reply(&book, &book.rows[node]);
+    assert_true(list.challenge);
     list.serial = 0;
-    say(node, list);
+    report(node, list);
     permit_list_deinit(&list);
 }
 
@@ -44,10 +45,10 @@ static void decide(void)
 
 static bool holds(size_t node, size_t line)
 {
-    return book.pages[node].lines[line].item.is_held;
+    return book.rows[node].entries[line].item.is_held;
 }
 
-static int begin(void **state)
+static int set_up(void **state)
 {
     (void)state;
     book = (struct book){.group = "main/backups"};
@@ -55,123 +56,123 @@ static int begin(void **state)
     return 0;
 }
 
-static int begin_told(void **state)
+static int set_up_synced(void **state)
 {
-    begin(state);
-    book.pages[0].stage = book.pages[1].stage = BOOK_TOLD;
+    set_up(state);
+    book.rows[0].stage = book.rows[1].stage = BOOK_SYNCED;
     return 0;
 }
 
-static int end(void **state)
+static int tear_down(void **state)
 {
     (void)state;
     book_deinit(&book);
     return 0;
 }
 
-static void nothing_is_granted_until_all_have_answered_twice_in_turn(void **state)
+static void no_grant_before_two_complete_poll_rounds(void **state)
 {
     (void)state;
     decide();
-    assert_false(book.pages[1].question); // nobody waits
-    SAY(0, WANTS(1, 1, "a", .due_ms = 0));
+    assert_false(book.rows[1].query); // no poll is sent while no run is waiting
+    REPORT(0, WANTS(1, 1, "a", .due_ms = 0));
     for (int round = 0; round < 2; round++) {
         decide();
         answer(0);
         decide();
-        assert_false(book.pages[0].question);
+        assert_false(book.rows[0].query);
         assert_false(holds(0, 0));
-        assert_ptr_equal(book_find_awaited(&book), &book.pages[1]);
-        say(1, (struct permit_list){.question = book.pages[1].question + 100});
+        assert_ptr_equal(book_find_awaited(&book), &book.rows[1]);
+        report(1, (struct permit_list){.challenge = book.rows[1].query + 100});
         answer(1);
     }
     decide();
     assert_true(holds(0, 0));
 }
 
-static void few_are_asked_at_a_time_and_again_when_they_are_silent(void **state)
+static void polls_are_limited_and_retried(void **state)
 {
     (void)state;
-    SAY(0, WANTS(1, 1, "a", .due_ms = 0));
+    REPORT(0, WANTS(1, 1, "a", .due_ms = 0));
     now_ms += BOOK_GATHER_MS;
-    assert_int_equal(book_decide(&book, 1, now_ms), now_ms + BOOK_AGAIN_MS);
-    (void)book_decide(&book, 1, now_ms += BOOK_AGAIN_MS);
-    assert_int_equal(book.pages[0].tries, 1);
-    assert_false(book.pages[1].question);
+    assert_int_equal(book_decide(&book, 1, now_ms), now_ms + BOOK_RETRY_MS);
+    (void)book_decide(&book, 1, now_ms += BOOK_RETRY_MS);
+    assert_int_equal(book.rows[0].tries, 1);
+    assert_false(book.rows[1].query);
 }
 
-static void who_comes_is_asked_alone_and_what_who_goes_held_is_free(void **state)
+static void new_node_is_polled_and_departed_frees_permits(void **state)
 {
     (void)state;
-    SAY(0, WANTS(1, 1, "a", .is_held = true));
-    SAY(1, WANTS(1, 1, "b", .due_ms = 0));
+    REPORT(0, WANTS(1, 1, "a", .is_held = true));
+    REPORT(1, WANTS(1, 1, "b", .due_ms = 0));
     book_set_members(&book, NODES + 1, 2);
     for (int round = 0; round < 2; round++) {
         decide();
-        assert_false(holds(0, 0) || book.pages[0].question);
+        assert_false(holds(0, 0) || book.rows[0].query);
         answer(1);
     }
     decide();
     assert_true(holds(0, 0));
 }
 
-static void what_comes_together_goes_by_priority_then_due_time_then_name(void **state)
+static void grants_go_by_priority_then_due_time_then_name(void **state)
 {
     (void)state;
-    SAY(0, WANTS(1, 3, "c", .due_ms = 5), WANTS(2, 3, "z", .due_ms = 4));
+    REPORT(0, WANTS(1, 3, "c", .due_ms = 5), WANTS(2, 3, "z", .due_ms = 4));
     assert_int_equal(book_decide(&book, SIZE_MAX, now_ms), now_ms + BOOK_GATHER_MS);
-    SAY(1, WANTS(1, 3, "b", .due_ms = 5), WANTS(2, 3, "y", .due_ms = 9, .priority = 1),
-        WANTS(3, 3, "a", .due_ms = 6));
+    REPORT(1, WANTS(1, 3, "b", .due_ms = 5), WANTS(2, 3, "y", .due_ms = 9, .priority = 1),
+           WANTS(3, 3, "a", .due_ms = 6));
     decide();
     assert_true(holds(1, 1) && holds(0, 1) && holds(1, 0));
     assert_false(holds(0, 0) || holds(1, 2));
 }
 
-static void the_lowest_limit_holds_and_nobody_goes_past_but_in_another_scope(void **state)
+static void lowest_limit_and_order_apply_per_scope(void **state)
 {
     (void)state;
-    SAY(0, WANTS(1, 5, "a", .is_held = true), WANTS(2, 1, "b", .due_ms = 0), WANTS(3, 5, "c", .due_ms = 0),
-        WANTS(4, 1, "d", .scope = 1));
+    REPORT(0, WANTS(1, 5, "a", .is_held = true), WANTS(2, 1, "b", .due_ms = 0), WANTS(3, 5, "c", .due_ms = 0),
+           WANTS(4, 1, "d", .scope = 1));
     decide();
     assert_true(!holds(0, 1) && !holds(0, 2) && holds(0, 3));
-    SAY(0, WANTS(2, 1, "b", .due_ms = 0), WANTS(3, 5, "c", .due_ms = 0));
+    REPORT(0, WANTS(2, 1, "b", .due_ms = 0), WANTS(3, 5, "c", .due_ms = 0));
     decide();
     assert_true(holds(0, 0) && !holds(0, 1));
 }
 
-static void a_grant_stays_until_a_later_list_lacks_it(void **state)
+static void grant_lasts_until_a_newer_list_omits_it(void **state)
 {
     (void)state;
     uint64_t old = ++serial;
-    SAY(0, WANTS(1, 1, "a", .due_ms = 0));
+    REPORT(0, WANTS(1, 1, "a", .due_ms = 0));
     decide();
-    SAY(0, WANTS(1, 1, "a", .due_ms = 0)); // it crossed the grant
-    say(0, (struct permit_list){.serial = old});
-    SAY(1, WANTS(1, 1, "b", .priority = 9));
+    REPORT(0, WANTS(1, 1, "a", .due_ms = 0)); // this list was sent before the grant arrived
+    report(0, (struct permit_list){.serial = old});
+    REPORT(1, WANTS(1, 1, "b", .priority = 9));
     decide();
     assert_true(holds(0, 0) && !holds(1, 0));
-    say(0, (struct permit_list){0});
+    report(0, (struct permit_list){0});
     decide();
     assert_true(holds(1, 0));
 }
 
-static void another_process_and_a_silent_one_are_asked(void **state)
+static void restarted_and_silent_nodes_are_polled(void **state)
 {
     (void)state;
-    SAY(0, WANTS(1, 1, "a", .is_held = true));
-    SAY(1, WANTS(1, 1, "b", .is_held = true));
-    say(0, (struct permit_list){.generation = 2});
+    REPORT(0, WANTS(1, 1, "a", .is_held = true));
+    REPORT(1, WANTS(1, 1, "b", .is_held = true));
+    report(0, (struct permit_list){.generation = 2});
     decide();
-    assert_int_equal(book.pages[0].count, 1);
-    say(0, (struct permit_list){.generation = 2, .serial = 1, .question = book.pages[0].question});
-    assert_int_equal(book.pages[0].count, 0);
-    assert_false(book.pages[1].question);
+    assert_int_equal(book.rows[0].count, 1);
+    report(0, (struct permit_list){.generation = 2, .serial = 1, .challenge = book.rows[0].query});
+    assert_int_equal(book.rows[0].count, 0);
+    assert_false(book.rows[1].query);
     now_ms += BOOK_SILENT_MS;
     decide();
-    assert_true(book.pages[1].question && !book.pages[0].question);
+    assert_true(book.rows[1].query && !book.rows[0].query);
 }
 
-static void a_list_comes_back_whole_and_no_part_of_it_is_one(void **state)
+static void list_round_trips_and_truncation_is_refused(void **state)
 {
     (void)state;
     struct permit_list_item item = WANTS(7, 2, "a", .due_ms = -1, .priority = 100);
@@ -190,19 +191,19 @@ static void a_list_comes_back_whole_and_no_part_of_it_is_one(void **state)
     buffer_deinit(&body);
 }
 
-#define TOLD(test) cmocka_unit_test_setup_teardown(test, begin_told, end)
+#define SYNCED(test) cmocka_unit_test_setup_teardown(test, set_up_synced, tear_down)
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(nothing_is_granted_until_all_have_answered_twice_in_turn, begin, end),
-        cmocka_unit_test_setup_teardown(few_are_asked_at_a_time_and_again_when_they_are_silent, begin, end),
-        TOLD(who_comes_is_asked_alone_and_what_who_goes_held_is_free),
-        TOLD(what_comes_together_goes_by_priority_then_due_time_then_name),
-        TOLD(the_lowest_limit_holds_and_nobody_goes_past_but_in_another_scope),
-        TOLD(a_grant_stays_until_a_later_list_lacks_it),
-        TOLD(another_process_and_a_silent_one_are_asked),
-        cmocka_unit_test(a_list_comes_back_whole_and_no_part_of_it_is_one),
+        cmocka_unit_test_setup_teardown(no_grant_before_two_complete_poll_rounds, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(polls_are_limited_and_retried, set_up, tear_down),
+        SYNCED(new_node_is_polled_and_departed_frees_permits),
+        SYNCED(grants_go_by_priority_then_due_time_then_name),
+        SYNCED(lowest_limit_and_order_apply_per_scope),
+        SYNCED(grant_lasts_until_a_newer_list_omits_it),
+        SYNCED(restarted_and_silent_nodes_are_polled),
+        cmocka_unit_test(list_round_trips_and_truncation_is_refused),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

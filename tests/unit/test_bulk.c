@@ -1,4 +1,4 @@
-// test_bulk.c - many jobs cost few requests, and no signature is checked twice.
+// test_bulk.c - tests that commands batch their requests for many jobs and cache verified signatures.
 #include "tests/unit/support_world.h"
 
 #include "node/cli/command.h"
@@ -12,9 +12,9 @@
 
 #include <cmocka.h>
 
-// Its record id is the hash of what was signed, without the signature: so a broken one shows whether anybody
-// looked at it again.
-static void what_was_verified_once_is_not_verified_again(void **state)
+// The record id does not cover the signature, so corrupting the signature reveals whether the command
+// verifies it again.
+static void verified_signatures_are_cached(void **state)
 {
     struct support_world *world = *state;
     struct buffer *definition = &world->agent.definition;
@@ -26,15 +26,15 @@ static void what_was_verified_once_is_not_verified_again(void **state)
     assert_int_equal(support_world_run(world, "jobs"), COMMAND_DONE);
     signature[0] ^= 1;
     assert_int_equal(support_world_run(world, "jobs"), COMMAND_DONE);
-    definition->data[definition->size - 1] ^= 1; // something else than was signed
+    definition->data[definition->size - 1] ^= 1; // corrupt the signed content
     assert_int_equal(support_world_run(world, "jobs"), COMMAND_FAILED);
     definition->data[definition->size - 1] ^= 1;
     snprintf(path, sizeof path, "%s/proven", world->keys);
-    assert_int_equal(truncate(path, 7), 0); // damaged: all is forgotten
+    assert_int_equal(truncate(path, 7), 0); // a damaged cache is discarded
     assert_int_equal(support_world_run(world, "jobs"), COMMAND_FAILED);
     signature[0] ^= 1;
     assert_int_equal(support_world_run(world, "jobs"), COMMAND_DONE);
-    assert_int_equal(chmod(path, 0666), 0); // anybody may have written it
+    assert_int_equal(chmod(path, 0666), 0); // a world-writable cache is not trusted
     signature[0] ^= 1;
     assert_int_equal(support_world_run(world, "jobs"), COMMAND_FAILED);
 }
@@ -48,7 +48,7 @@ static void write_jobs(const struct support_world *world, size_t count)
     fclose(file);
 }
 
-static void many_jobs_are_asked_for_and_put_together(void **state)
+static void many_jobs_are_fetched_and_sent_in_batches(void **state)
 {
     struct support_world *world = *state;
     char line[128];
@@ -56,14 +56,15 @@ static void many_jobs_are_asked_for_and_put_together(void **state)
     buffer_clear(&world->agent.definition);
     write_jobs(world, 1);
     assert_int_equal(support_world_run(world, line), COMMAND_DONE);
-    unsigned one_count = *world->agent.asked_count;
+    unsigned one_count = *world->agent.request_count;
     write_jobs(world, CONTROL_RECORD_COUNT_MAX);
     assert_int_equal(support_world_run(world, line), COMMAND_DONE);
-    assert_int_equal(*world->agent.asked_count, 2 * one_count);
+    assert_int_equal(*world->agent.request_count, 2 * one_count);
 }
 
-// All but the last request are answered before what they brought is durable.
-static void what_the_process_before_may_have_lost_is_put_again(void **state)
+// The agent acknowledges every batch but the last before it is durable, so after an agent restart all batches
+// must be sent again.
+static void batches_are_resent_after_an_agent_restart(void **state)
 {
     struct support_world *world = *state;
     char line[128];
@@ -71,19 +72,20 @@ static void what_the_process_before_may_have_lost_is_put_again(void **state)
     buffer_clear(&world->agent.definition);
     write_jobs(world, 2 * CONTROL_RECORD_COUNT_MAX);
     assert_int_equal(support_world_run(world, line), COMMAND_DONE);
-    unsigned count = *world->agent.asked_count; // the last two of them puts
-    world->agent.gone_at = 2 * count;
+    unsigned count = *world->agent.request_count; // the last two requests are PUTs
+    world->agent.drop_at = 2 * count;
     assert_int_equal(support_world_run(world, line), COMMAND_DONE);
-    assert_int_equal(*world->agent.asked_count, 2 * count + 3);
+    assert_int_equal(*world->agent.request_count, 2 * count + 3);
 }
 
-static void a_job_nobody_asked_for_is_not_taken_for_one_of_the_files(void **state)
+static void unrequested_job_in_reply_fails_apply(void **state)
 {
     struct support_world *world = *state;
     char line[128];
     snprintf(line, sizeof line, "apply %s --user ops", world->file);
     write_jobs(world, 2);
-    assert_int_equal(support_world_run(world, line), COMMAND_FAILED); // the agent shows `tick`
+    // The agent returns the unrequested job `tick`
+    assert_int_equal(support_world_run(world, line), COMMAND_FAILED);
     struct buffer put = support_world_take_put(world);
     assert_int_equal(put.size, 0);
     buffer_deinit(&put);
@@ -96,10 +98,10 @@ int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, support_world_set_up, support_world_tear_down)
     const struct CMUnitTest tests[] = {
-        TEST(what_was_verified_once_is_not_verified_again),
-        TEST(many_jobs_are_asked_for_and_put_together),
-        TEST(what_the_process_before_may_have_lost_is_put_again),
-        TEST(a_job_nobody_asked_for_is_not_taken_for_one_of_the_files),
+        TEST(verified_signatures_are_cached),
+        TEST(many_jobs_are_fetched_and_sent_in_batches),
+        TEST(batches_are_resent_after_an_agent_restart),
+        TEST(unrequested_job_in_reply_fails_apply),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

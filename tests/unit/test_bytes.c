@@ -1,4 +1,4 @@
-// test_bytes.c - views, buffers, readers and hexadecimal.
+// test_bytes.c - byte slices, buffers, readers and hexadecimal.
 #include "proto/bytes.h"
 
 #include <setjmp.h>

@@ -1,5 +1,6 @@
-// test_cage.c - the real runner freezes, limits and accounts: with the cgroups of this machine, and again
-// with none, where they can be hidden.
+// test_cage.c - tests freezing, resource limits and accounting in a real runner.
+//
+// The tests run with the host's cgroups, and again without cgroups if we have the privileges to hide them.
 #include "node/io/runner/exec/cage.h"
 
 #include <fcntl.h>
@@ -20,7 +21,7 @@
 #include "tests/unit/support_runner.h"
 
 #define ENDED (1u << FRAME_ENDED)
-// Slowness fails nothing: a minute is as good as never.
+// Polls `condition` for up to a minute, so that a slow machine does not fail the test.
 #define EVENTUALLY(condition)                                                                                \
     do {                                                                                                     \
         for (int round = 0; round < 12000 && !(condition); round++)                                          \
@@ -30,7 +31,8 @@
 
 enum { TEXT_ROOM = 2048, FAMILY_COUNT = 4 };
 
-// Valid until the next call; "" when it cannot be read.
+// Returns the contents of the file at the formatted path, or "" if it cannot be read. Valid until the next
+// call.
 PRINTF_LIKE(1, 2) static const char *text_of(const char *path_text, ...)
 {
     static char text[TEXT_ROOM];
@@ -104,7 +106,7 @@ static void send_signal(struct support_runner *runner, const struct run_id *run,
 
 struct family {
     struct run_id run;
-    pid_t pids[FAMILY_COUNT]; // the leader first
+    pid_t pids[FAMILY_COUNT]; // the first is the run's main process
 };
 
 static bool read_pids(const struct support_runner *runner, pid_t *pids)
@@ -113,8 +115,8 @@ static bool read_pids(const struct support_runner *runner, pid_t *pids)
            FAMILY_COUNT;
 }
 
-// A leader that answers TERM with exit 7, a child, one in a session of its own without an environment, and
-// one that left its parent as well.
+// Starts a run of four processes: a leader that exits with 7 on SIGTERM, a plain child, a child in its own
+// session with an empty environment, and a fully daemonized one.
 static struct family start_family(struct support_runner *runner, uint64_t memory_limit_bytes)
 {
     struct definition definition =
@@ -153,12 +155,13 @@ static void wait_gone(const struct support_runner *runner, const struct family *
     EVENTUALLY(!has_cgroups(runner) || access(cgroup->path, F_OK) != 0);
 }
 
-static void all_of_a_run_is_frozen_and_goes_on_again_and_again(void **state)
+static void all_processes_freeze_and_thaw_repeatedly(void **state)
 {
     struct support_runner *runner = *state;
-    uint64_t began_ms = clock_now_ms();
+    uint64_t start_ms = clock_now_ms();
     struct family family = start_family(runner, 0);
-    assert_string_equal(cgroup_of(family.pids[0]).path, cgroup_of(runner->pid).path); // a plain run has none
+    // A run without limits gets no cgroup of its own
+    assert_string_equal(cgroup_of(family.pids[0]).path, cgroup_of(runner->pid).path);
     for (int i = 0; i < 2; i++) {
         send_signal(runner, &family.run, FRAME_STOP);
         send_signal(runner, &family.run, FRAME_STOP);
@@ -170,24 +173,24 @@ static void all_of_a_run_is_frozen_and_goes_on_again_and_again(void **state)
     struct cgroup cgroup = cgroup_of(family.pids[0]);
     send_signal(runner, &family.run, FRAME_KILL);
     const struct frame *ended = support_runner_wait(runner, ENDED);
-    assert_in_range(ended->frozen_ms, 98, clock_now_ms() - began_ms);
+    assert_in_range(ended->frozen_ms, 98, clock_now_ms() - start_ms);
     wait_gone(runner, &family, &cgroup);
 }
 
-static void a_frozen_run_hears_term(void **state)
+static void frozen_run_receives_sigterm(void **state)
 {
     struct support_runner *runner = *state;
     struct family family = freeze_family(runner, 1 << 30);
     struct cgroup cgroup = cgroup_of(family.pids[0]);
     send_signal(runner, &family.run, FRAME_TERM);
-    send_signal(runner, &family.run, FRAME_STOP); // too late
+    send_signal(runner, &family.run, FRAME_STOP); // ignored because the run is already terminating
     const struct frame *ended = support_runner_wait(runner, ENDED);
     assert_int_equal(ended->status, LEDGER_CANCELLED);
     assert_int_equal(ended->exit_code, 7);
     wait_gone(runner, &family, &cgroup);
 }
 
-static void the_end_of_the_network_process_thaws(void **state)
+static void network_process_exit_thaws_runs(void **state)
 {
     struct support_runner *runner = *state;
     struct family family = freeze_family(runner, 0);
@@ -229,8 +232,8 @@ static void a_frozen_run_whose_leader_is_killed_leaves_nothing(void **state)
     wait_gone(runner, &family, &cgroup);
 }
 
-// 63 processes, each in a session of its own and deaf to TERM, all holding the pipes.
-static void a_swarm_that_ignores_term_is_ended(void **state)
+// Starts 63 processes that each have their own session, ignore SIGTERM and hold the output pipes open.
+static void processes_that_ignore_sigterm_are_killed(void **state)
 {
     struct support_runner *runner = *state;
     struct definition definition = support_runner_definition(
@@ -244,16 +247,16 @@ static void a_swarm_that_ignores_term_is_ended(void **state)
     EVENTUALLY(strlen(text_of("%s/born", runner->top)) == 63);
     send_signal(runner, &run, FRAME_TERM);
     assert_int_equal(support_runner_wait(runner, ENDED)->signal, SIGKILL);
-    EVENTUALLY(read(output, &byte, 1) == 0); // nobody holds it any more
+    EVENTUALLY(read(output, &byte, 1) == 0); // end of file shows that all writers have exited
     close(output);
 }
 
-// It spins until the kernel has counted a fifth of a second for it.
+// A shell command that busy-loops until the kernel has charged it 0.2 s of CPU time.
 #define SPIN                                                                                                 \
     "sh -c 'until read a b c d e f g h i j k l m u s rest </proc/$$/stat; [ $((u + s)) -ge 20 ]; do :; "     \
     "done; echo $$ >spun'"
 
-static void the_time_of_an_orphan_counts(void **state)
+static void cpu_time_of_orphans_is_counted(void **state)
 {
     struct support_runner *runner = *state;
     struct definition definition = support_runner_definition(
@@ -263,7 +266,7 @@ static void the_time_of_an_orphan_counts(void **state)
     assert_true(ended->user_ms + ended->system_ms >= 190);
 }
 
-static void a_cgroup_counts_one_that_left_the_session(void **state)
+static void cgroup_counts_process_that_left_the_session(void **state)
 {
     struct support_runner *runner = *state;
     if (!has_cgroups(runner)) {
@@ -296,7 +299,7 @@ static void memory_and_bytes_written_are_counted(void **state)
     assert_true(ended->written_bytes >= 8 << 20);
 }
 
-// False: that takes rights we lack.
+// Hides /sys/fs/cgroup in a new mount namespace. Returns false if we lack the privileges.
 static bool hide_cgroups(void)
 {
     return unshare(CLONE_NEWNS) == 0 && mount("none", "/", NULL, MS_REC | MS_PRIVATE, NULL) == 0 &&
@@ -309,17 +312,17 @@ int main(int argc, char **argv)
         return 0;
 #define TEST(name) cmocka_unit_test_setup_teardown(name, support_runner_set_up, support_runner_tear_down)
     const struct CMUnitTest tests[] = {
-        TEST(all_of_a_run_is_frozen_and_goes_on_again_and_again),
-        TEST(a_frozen_run_hears_term),
-        TEST(the_end_of_the_network_process_thaws),
+        TEST(all_processes_freeze_and_thaw_repeatedly),
+        TEST(frozen_run_receives_sigterm),
+        TEST(network_process_exit_thaws_runs),
         TEST(nothing_frozen_outlives_a_runner_that_is_killed),
         TEST(nothing_frozen_outlives_a_runner_that_is_stopped),
         TEST(a_frozen_run_whose_leader_is_killed_leaves_nothing),
-        TEST(a_swarm_that_ignores_term_is_ended),
-        TEST(the_time_of_an_orphan_counts),
-        TEST(a_cgroup_counts_one_that_left_the_session),
+        TEST(processes_that_ignore_sigterm_are_killed),
+        TEST(cpu_time_of_orphans_is_counted),
+        TEST(cgroup_counts_process_that_left_the_session),
         TEST(memory_and_bytes_written_are_counted),
     };
-    int failed = cmocka_run_group_tests_name("as the machine is", tests, NULL, NULL);
+    int failed = cmocka_run_group_tests_name("with host cgroups", tests, NULL, NULL);
     return failed + (hide_cgroups() ? cmocka_run_group_tests_name("without cgroups", tests, NULL, NULL) : 0);
 }

@@ -1,4 +1,4 @@
-// test_cause.c - what no calendar made due: named alike by all, known once, judged and told.
+// test_cause.c - tests the causes of non-calendar runs: their fleet-wide ids, deduplication and descriptions.
 #include "node/core/calendar/zone.h"
 #include "node/core/cause/boot.h"
 #include "node/core/cause/cause.h"
@@ -14,12 +14,12 @@
 
 #define HOUR_MS (3600 * 1000LL)
 
-static struct support_room *const room = &support_room_fixture;
+static struct support_room *const core = &support_room_fixture;
 static const uint8_t this_boot[BOOT_ID_SIZE] = {1}, next_boot[BOOT_ID_SIZE] = {2};
 
-// --- a boot ---
+// --- boot triggers ---
 
-static void a_boot_is_one_cause_on_one_machine(void **state)
+static void boot_cause_is_unique_per_boot_and_node(void **state)
 {
     (void)state;
     const struct node_id here = {{1}}, there = {{2}};
@@ -30,7 +30,7 @@ static void a_boot_is_one_cause_on_one_machine(void **state)
     assert_false(hash_equal(&cause, &elsewhere));
 }
 
-static void who_reads_the_clocks_a_moment_later_finds_the_same_boot(void **state)
+static void boot_due_time_tolerates_clock_jitter(void **state)
 {
     (void)state;
     const uint64_t up_ns = 90 * 1000000000ULL;
@@ -38,10 +38,10 @@ static void who_reads_the_clocks_a_moment_later_finds_the_same_boot(void **state
     assert_int_equal(due_ms, SUPPORT_WALL_MS - 90000 + 5000);
     assert_int_equal(boot_due_ms(SUPPORT_WALL_MS + 300, up_ns, 5000), due_ms);
     assert_int_equal(boot_due_ms(SUPPORT_WALL_MS - 300, up_ns, 5000), due_ms);
-    assert_int_equal(boot_due_ms(1000, up_ns, 5000), 5000); // a clock that began in 1970
+    assert_int_equal(boot_due_ms(1000, up_ns, 5000), 5000); // the boot time is clamped to 1970
 }
 
-// --- an occurrence ---
+// --- occurrences ---
 
 static struct job *job_on(enum definition_trigger_kind kind)
 {
@@ -55,16 +55,16 @@ static struct job *job_on(enum definition_trigger_kind kind)
                                           .jobs = kind == DEFINITION_AFTER ? names : NULL,
                                           .job_count = kind == DEFINITION_AFTER};
     definition.triggers = &trigger;
-    return support_room_job(room, &definition);
+    return support_room_job(core, &definition);
 }
 
-static void each_kind_of_trigger_has_its_own_word(void **state)
+static void each_trigger_kind_has_its_own_description(void **state)
 {
     (void)state;
     static const struct {
         enum definition_trigger_kind kind;
         enum frame_cause cause;
-        const char *begins;
+        const char *prefix;
     } kinds[] = {{DEFINITION_BOOT, FRAME_BOOT, "boot"},
                  {DEFINITION_FILE, FRAME_FILE, "a file"},
                  {DEFINITION_EVENT, FRAME_EVENT, "an event"},
@@ -73,88 +73,88 @@ static void each_kind_of_trigger_has_its_own_word(void **state)
     const struct hash cause = {{1}};
     for (size_t i = 0; i < COUNT_OF(kinds); i++) {
         struct reason_text text;
-        support_room_deinit(room);
-        support_room_init(room);
+        support_room_deinit(core);
+        support_room_init(core);
         struct job *job = job_on(kinds[i].kind);
-        const struct known_key key = cause_key(&room->causes, job, 0, &cause);
-        assert_int_equal(cause_kind(&room->causes, job, 0), kinds[i].cause);
-        text = reason_text(cause_explain(&room->causes, job, &key).packed);
-        assert_memory_equal(text.text, kinds[i].begins, strlen(kinds[i].begins));
+        const struct known_key key = cause_key(&core->causes, job, 0, &cause);
+        assert_int_equal(cause_kind(&core->causes, job, 0), kinds[i].cause);
+        text = reason_text(cause_explain(&core->causes, job, &key).packed);
+        assert_memory_equal(text.text, kinds[i].prefix, strlen(kinds[i].prefix));
     }
 }
 
 static void claim(struct job *job, uint8_t cause, int64_t at_ms)
 {
-    const struct known_key key = cause_key(&room->causes, job, 0, &(struct hash){{cause}});
-    struct ledger_claim made = schedule_claim_of(&room->schedule, job, &key, 1);
+    const struct known_key key = cause_key(&core->causes, job, 0, &(struct hash){{cause}});
+    struct ledger_claim made = schedule_claim_of(&core->schedule, job, &key, 1);
     made.at_ms = at_ms;
-    known_claim(&job->known, &made);
+    known_claim(&job->attempts, &made);
 }
 
-static void what_was_claimed_is_known_by_its_cause_and_counted_for_an_hour(void **state)
+static void claimed_causes_are_known_and_counted_per_hour(void **state)
 {
     (void)state;
     struct job *job = job_on(DEFINITION_FILE);
-    claim(job, 1, room->self.wall_ms);
-    claim(job, 2, room->self.wall_ms + HOUR_MS);
-    assert_true(cause_is_known(&room->causes, job, 0, &(struct hash){{1}}));
-    assert_false(cause_is_known(&room->causes, job, 0, &(struct hash){{3}}));
-    assert_int_equal(cause_count_lately(&room->causes, job, 0), 2);
-    support_room_pass(room, CAUSE_HOUR_MS);
-    assert_int_equal(cause_count_lately(&room->causes, job, 0), 1);
-    assert_int_equal(cause_count_lately(&room->causes, job, 1), 0);
-    job->spec.schedule_version++; // what belonged to the schedule before counts for this one no more
-    assert_int_equal(cause_count_lately(&room->causes, job, 0), 0);
+    claim(job, 1, core->self.wall_ms);
+    claim(job, 2, core->self.wall_ms + HOUR_MS);
+    assert_true(cause_is_known(&core->causes, job, 0, &(struct hash){{1}}));
+    assert_false(cause_is_known(&core->causes, job, 0, &(struct hash){{3}}));
+    assert_int_equal(cause_count_recent(&core->causes, job, 0), 2);
+    support_room_advance(core, CAUSE_HOUR_MS);
+    assert_int_equal(cause_count_recent(&core->causes, job, 0), 1);
+    assert_int_equal(cause_count_recent(&core->causes, job, 1), 0);
+    job->spec.schedule_version++; // claims under the previous schedule no longer count
+    assert_int_equal(cause_count_recent(&core->causes, job, 0), 0);
 }
 
-static void what_nobody_remembers_is_not_described(void **state)
+static void unknown_event_cannot_be_described(void **state)
 {
     (void)state;
     const struct hash gone = {{1}};
     struct frame_start start;
     struct job *job = job_on(DEFINITION_EVENT);
-    struct known_key key = cause_key(&room->causes, job, 0, &gone);
-    assert_false(cause_describe(&room->causes, job, &key, &start));
-    support_room_deinit(room);
-    support_room_init(room);
-    job = job_on(DEFINITION_FILE); // the runner alone knows what it was
-    key = cause_key(&room->causes, job, 0, &gone);
-    assert_true(cause_describe(&room->causes, job, &key, &start));
+    struct known_key key = cause_key(&core->causes, job, 0, &gone);
+    assert_false(cause_describe(&core->causes, job, &key, &start));
+    support_room_deinit(core);
+    support_room_init(core);
+    job = job_on(DEFINITION_FILE); // only the runner knows the details of a file change
+    key = cause_key(&core->causes, job, 0, &gone);
+    assert_true(cause_describe(&core->causes, job, &key, &start));
 }
 
-// --- when jobs look ---
+// --- wake-ups and stored state ---
 
-static void of_several_times_to_look_the_first_counts(void **state)
+static void earliest_wakeup_sets_the_deadline(void **state)
 {
     (void)state;
-    assert_true(causes_deadline_ms(&room->causes) == UINT64_MAX);
-    causes_look_at(&room->causes, 500);
-    causes_look_at(&room->causes, 900);
-    assert_int_equal(causes_deadline_ms(&room->causes), 500);
-    causes_look_at(&room->causes, 300);
-    assert_int_equal(causes_deadline_ms(&room->causes), 300);
+    assert_true(causes_deadline_ms(&core->causes) == UINT64_MAX);
+    causes_check_at(&core->causes, 500);
+    causes_check_at(&core->causes, 900);
+    assert_int_equal(causes_deadline_ms(&core->causes), 500);
+    causes_check_at(&core->causes, 300);
+    assert_int_equal(causes_deadline_ms(&core->causes), 300);
 }
 
-static void a_boot_that_the_disk_kept_badly_was_not_seen_to(void **state)
+static void truncated_stored_boot_id_is_ignored(void **state)
 {
     (void)state;
-    const uint8_t *done = room->causes.happenings.boot_done;
-    causes_load(&room->causes, bytes_of(this_boot, sizeof this_boot - 1));
+    const uint8_t *done = core->causes.check.boot_done;
+    causes_load(&core->causes, bytes_of(this_boot, sizeof this_boot - 1));
     assert_int_equal(done[0], 0);
-    causes_load(&room->causes, bytes_of(this_boot, sizeof this_boot));
+    causes_load(&core->causes, bytes_of(this_boot, sizeof this_boot));
     assert_memory_equal(done, this_boot, sizeof this_boot);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_boot_is_one_cause_on_one_machine),
-        cmocka_unit_test(who_reads_the_clocks_a_moment_later_finds_the_same_boot),
-        SUPPORT_ROOM_TEST(each_kind_of_trigger_has_its_own_word),
-        SUPPORT_ROOM_TEST(what_was_claimed_is_known_by_its_cause_and_counted_for_an_hour),
-        SUPPORT_ROOM_TEST(what_nobody_remembers_is_not_described),
-        SUPPORT_ROOM_TEST(of_several_times_to_look_the_first_counts),
-        SUPPORT_ROOM_TEST(a_boot_that_the_disk_kept_badly_was_not_seen_to),
+        cmocka_unit_test(boot_cause_is_unique_per_boot_and_node),
+        cmocka_unit_test(boot_due_time_tolerates_clock_jitter),
+        SUPPORT_ROOM_TEST(each_trigger_kind_has_its_own_description),
+        SUPPORT_ROOM_TEST(claimed_causes_are_known_and_counted_per_hour),
+        SUPPORT_ROOM_TEST(unknown_event_cannot_be_described),
+        SUPPORT_ROOM_TEST(earliest_wakeup_sets_the_deadline),
+        SUPPORT_ROOM_TEST(truncated_stored_boot_id_is_ignored),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

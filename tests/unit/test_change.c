@@ -1,4 +1,5 @@
-// test_change.c - pauses, deletes, orders and events survive the journey, and what breaks a bound does not.
+// test_change.c - tests that pauses, deletions, run requests and events round-trip, and that invalid values
+// are rejected.
 #include "tests/fuzz/round.h"
 #include "tests/unit/support_records.h"
 
@@ -33,7 +34,7 @@ static struct pause good_pause(void)
                           .note = "Platte voll"};
 }
 
-static void pauses_survive(void **state)
+static void pauses_round_trip(void **state)
 {
     (void)state;
     struct buffer body = {0};
@@ -62,7 +63,7 @@ static void pauses_have_bounds(void **state)
     pause.lift_count++;
     assert_false(accepts_pause(&pause));
     pause = good_pause();
-    pause.life = 4; // a deleted name has nothing to pause
+    pause.life = 4; // an even incarnation is a deleted job, which cannot be paused
     assert_false(accepts_pause(&pause));
     pause = good_pause();
     pause.stamp = ((uint64_t)LIMIT_WALL_MS_MAX << 16) + 1;
@@ -78,7 +79,7 @@ static void pauses_have_bounds(void **state)
     assert_false(accepts_pause(&pause));
 }
 
-static void deletes_survive_and_have_even_lives(void **state)
+static void deletions_round_trip_with_even_incarnations(void **state)
 {
     (void)state;
     struct buffer body = {0};
@@ -116,7 +117,7 @@ static struct order good_order(void)
                           .authority_number = 6};
 }
 
-static void orders_survive(void **state)
+static void run_requests_round_trip(void **state)
 {
     (void)state;
     struct buffer body = {0};
@@ -138,7 +139,7 @@ static void orders_survive(void **state)
     arena_deinit(&arena);
 }
 
-static void orders_have_a_window_of_seven_days(void **state)
+static void run_requests_are_valid_for_at_most_seven_days(void **state)
 {
     (void)state;
     struct order order = good_order();
@@ -153,7 +154,7 @@ static void orders_have_a_window_of_seven_days(void **state)
     assert_false(accepts_order(&order));
 }
 
-static void a_range_of_due_times_has_two_ends_and_is_for_a_run(void **state)
+static void due_time_range_needs_both_ends_and_run_action(void **state)
 {
     (void)state;
     struct order order = good_order();
@@ -171,7 +172,7 @@ static void a_range_of_due_times_has_two_ends_and_is_for_a_run(void **state)
     assert_true(accepts_order(&order));
 }
 
-static void orders_have_bounds(void **state)
+static void run_requests_have_bounds(void **state)
 {
     (void)state;
     struct order order = good_order();
@@ -184,7 +185,7 @@ static void orders_have_bounds(void **state)
     assert_false(accepts_order(&order));
     order.action = ORDER_EMIT + 1;
     assert_false(accepts_order(&order));
-    order.action = ORDER_RUN; // and names a run that is there already
+    order.action = ORDER_RUN; // invalid while the request still names an existing run
     assert_false(accepts_order(&order));
     order.run = (struct run_id){{0}};
     assert_true(accepts_order(&order));
@@ -196,7 +197,7 @@ static void orders_have_bounds(void **state)
     assert_true(accepts_order(&order));
 }
 
-static void events_survive_with_any_bytes(void **state)
+static void events_round_trip_with_binary_data(void **state)
 {
     (void)state;
     uint8_t data[LIMIT_EVENT_DATA_SIZE_MAX + 1];
@@ -212,7 +213,7 @@ static void events_survive_with_any_bytes(void **state)
                                           .data = {data, LIMIT_EVENT_DATA_SIZE_MAX}};
     event_record_encode(&event, &body);
     assert_int_equal(event_record_decode(buffer_view(&body), &arena, &decoded), 0);
-    buffer_deinit(&body); // what was decoded must not point into it
+    buffer_deinit(&body); // the decoded record must not point into `body`
     assert_string_equal(decoded.namespace_name, "ops");
     assert_string_equal(decoded.name, "usb");
     assert_memory_equal(decoded.random, event.random, sizeof event.random);
@@ -232,7 +233,7 @@ static void bombs_of_empty_ids_are_refused(void **state)
     (void)state;
     struct buffer body = {0};
     while (body.size < LIMIT_RECORD_SIZE_MAX)
-        buffer_add(&body, "\x32\x00", 2); // field 6: lifts of a pause, targets of an order
+        buffer_add(&body, "\x32\x00", 2); // field 6: `lifts` of a pause, `targets` of a run request
     assert_false(round_pause(buffer_view(&body)));
     assert_false(round_order(buffer_view(&body)));
     buffer_deinit(&body);
@@ -253,14 +254,14 @@ static void fields_of_a_later_version_are_skipped(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(pauses_survive),
+        cmocka_unit_test(pauses_round_trip),
         cmocka_unit_test(pauses_have_bounds),
-        cmocka_unit_test(deletes_survive_and_have_even_lives),
-        cmocka_unit_test(orders_survive),
-        cmocka_unit_test(orders_have_a_window_of_seven_days),
-        cmocka_unit_test(a_range_of_due_times_has_two_ends_and_is_for_a_run),
-        cmocka_unit_test(orders_have_bounds),
-        cmocka_unit_test(events_survive_with_any_bytes),
+        cmocka_unit_test(deletions_round_trip_with_even_incarnations),
+        cmocka_unit_test(run_requests_round_trip),
+        cmocka_unit_test(run_requests_are_valid_for_at_most_seven_days),
+        cmocka_unit_test(due_time_range_needs_both_ends_and_run_action),
+        cmocka_unit_test(run_requests_have_bounds),
+        cmocka_unit_test(events_round_trip_with_binary_data),
         cmocka_unit_test(bombs_of_empty_ids_are_refused),
         cmocka_unit_test(fields_of_a_later_version_are_skipped),
     };

@@ -1,5 +1,7 @@
-// test_check.c - the rules that a machine of the test's own cannot be brought to: full, too fast, not root.
-// (Every other rule: test_runner_attack.c and test_runner_due.c, through the runner's socket.)
+// test_check.c - tests the runner's start checks that are hard to trigger in a real process: run limits, the
+// rate limit and a non-root agent.
+//
+// test_runner_attack.c and test_runner_due.c test all other rules through the runner's socket.
 #include "node/core/cause/boot.h"
 #include "node/io/runner/authorize/check.h"
 
@@ -33,7 +35,7 @@ struct world {
     struct policy policies[2];
     struct account_cache accounts;
     uint64_t tokens, tokens_at_ms;
-    struct check_world check;
+    struct check_context check;
     struct frame_start start;
 };
 
@@ -67,30 +69,30 @@ static int set_up(void **state)
     struct support_envelope node = support_sign_node(&alice, SUPPORT_NODE, NULL, 1, 1);
     const struct bytes entry = buffer_view(&world->trust.log.entries[0]->envelope);
     const struct bytes record = buffer_view(&node.bytes);
-    struct evidence_first first = {.pin = {.fleet = world->trust.fleet,
-                                           .node_key = support_signer(NULL, SUPPORT_NODE).key,
-                                           .node_name = "nas"},
-                                   .genesis = buffer_view(&world->trust.genesis),
-                                   .authority = &entry,
-                                   .authority_count = 1,
-                                   .node = &record,
-                                   .node_count = 1};
+    struct evidence_initial first = {.pin = {.fleet = world->trust.fleet,
+                                             .node_key = support_signer(NULL, SUPPORT_NODE).key,
+                                             .node_name = "nas"},
+                                     .genesis = buffer_view(&world->trust.genesis),
+                                     .authority = &entry,
+                                     .authority_count = 1,
+                                     .node = &record,
+                                     .node_count = 1};
     assert_int_equal(evidence_create(world->directory, &first), 0);
     assert_true(evidence_open(&world->evidence, world->directory, &reason));
     support_envelope_deinit(&node);
     zone_files_init(&world->zones);
     world->tokens = 1000000;
-    world->check = (struct check_world){.evidence = &world->evidence,
-                                        .boot = BOOT,
-                                        .zones = &world->zones,
-                                        .seen = &world->seen,
-                                        .processes = &world->processes,
-                                        .policies = {&world->policies[0], &world->policies[1]},
-                                        .accounts = &world->accounts,
-                                        .wall_ms = NOW_MS,
-                                        .boottime_ns = 2,
-                                        .tokens = &world->tokens,
-                                        .tokens_at_ms = &world->tokens_at_ms};
+    world->check = (struct check_context){.verified = &world->evidence,
+                                          .boot = BOOT,
+                                          .zones = &world->zones,
+                                          .replay_guard = &world->seen,
+                                          .processes = &world->processes,
+                                          .policies = {&world->policies[0], &world->policies[1]},
+                                          .accounts = &world->accounts,
+                                          .wall_ms = NOW_MS,
+                                          .boottime_ns = 2,
+                                          .tokens = &world->tokens,
+                                          .tokens_at_ms = &world->tokens_at_ms};
     feed_job(world, getpwuid(geteuid())->pw_name);
     *state = world;
     return 0;
@@ -111,7 +113,7 @@ static int tear_down(void **state)
     return 0;
 }
 
-static void passes(struct world *world)
+static void assert_allowed(struct world *world)
 {
     struct check check;
     int outcome = check_start(&check, &world->check, &world->start);
@@ -121,7 +123,7 @@ static void passes(struct world *world)
     check_deinit(&check);
 }
 
-static void denied(struct world *world, int rule, const char *words)
+static void assert_denied(struct world *world, int rule, const char *words)
 {
     struct check check;
     assert_int_equal(check_start(&check, &world->check, &world->start), CHECK_DENIED);
@@ -139,41 +141,41 @@ static void add_runs(struct world *world, size_t count, enum processes_state sta
     }
 }
 
-static void more_starts_than_a_machine_can_want_are_denied_for_a_while(void **state)
+static void starts_are_rate_limited(void **state)
 {
     struct world *world = *state;
     world->tokens = 2000;
-    passes(world);
-    passes(world);
-    denied(world, 5, "starts a second");
-    world->check.now_ms = 1; // a thousandth of CHECK_RATE_PER_SECOND later
+    assert_allowed(world);
+    assert_allowed(world);
+    assert_denied(world, 5, "starts a second");
+    world->check.now_ms = 1; // 1 ms refills a thousandth of CHECK_RATE_PER_SECOND
     for (int i = 0; i < CHECK_RATE_PER_SECOND / 1000; i++)
-        passes(world);
-    denied(world, 5, "starts a second");
+        assert_allowed(world);
+    assert_denied(world, 5, "starts a second");
     world->check.now_ms += 3600000;
-    passes(world);
+    assert_allowed(world);
     assert_true(world->tokens <= CHECK_RATE_BURST * UINT64_C(1000));
 }
 
-static void a_machine_full_of_runs_starts_no_more(void **state)
+static void active_run_limit_denies_starts(void **state)
 {
     struct world *world = *state;
     add_runs(world, LIMIT_RUNNING_COUNT_MAX - 1, PROCESSES_RUNNING);
-    passes(world);
+    assert_allowed(world);
     add_runs(world, 1, PROCESSES_KILLED);
-    denied(world, 5, "runs are already active");
+    assert_denied(world, 5, "runs are already active");
 }
 
-static void ends_that_nobody_stores_stop_new_starts(void **state)
+static void unacknowledged_results_deny_starts(void **state)
 {
     struct world *world = *state;
     add_runs(world, LIMIT_OPEN_COUNT_MAX - 1, PROCESSES_ENDED);
-    passes(world);
+    assert_allowed(world);
     add_runs(world, 1, PROCESSES_ENDED);
-    denied(world, 5, "waiting to be stored");
+    assert_denied(world, 5, "waiting to be stored");
 }
 
-static void an_agent_that_is_not_root_becomes_nobody_else(void **state)
+static void non_root_agent_cannot_switch_user(void **state)
 {
     struct world *world = *state;
     if (geteuid() != 0) {
@@ -181,12 +183,12 @@ static void an_agent_that_is_not_root_becomes_nobody_else(void **state)
         skip();
     }
     assert_int_equal(seteuid(getpwnam("nobody")->pw_uid), 0);
-    denied(world, 2, "cannot become another user");
+    assert_denied(world, 2, "cannot become another user");
     assert_int_equal(seteuid(0), 0);
-    passes(world);
+    assert_allowed(world);
 }
 
-static void what_was_proved_is_still_proved_after_a_restart(void **state)
+static void verified_records_survive_a_restart(void **state)
 {
     struct world *world = *state;
     struct reason reason;
@@ -198,10 +200,10 @@ static void what_was_proved_is_still_proved_after_a_restart(void **state)
     assert_memory_equal(&check.needed, &world->start.definition, sizeof check.needed);
     check_deinit(&check);
     feed_job(world, getpwuid(geteuid())->pw_name);
-    passes(world);
+    assert_allowed(world);
 }
 
-static void without_its_pin_or_genesis_nothing_opens(void **state)
+static void open_fails_without_matching_pin_and_genesis(void **state)
 {
     struct world *world = *state;
     struct reason reason;
@@ -215,19 +217,20 @@ static void without_its_pin_or_genesis_nothing_opens(void **state)
     assert_non_null(strstr(reason_text(reason.packed).text, "runner/pin"));
     struct pin other = {.node_name = "nas", .fleet = {{{9}}}};
     assert_int_equal(pin_save(world->directory, &other), 0);
-    assert_false(evidence_open(&world->evidence, world->directory, &reason)); // another fleet's
+    // The pin belongs to another fleet
+    assert_false(evidence_open(&world->evidence, world->directory, &reason));
 }
 
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
     const struct CMUnitTest tests[] = {
-        TEST(more_starts_than_a_machine_can_want_are_denied_for_a_while),
-        TEST(a_machine_full_of_runs_starts_no_more),
-        TEST(ends_that_nobody_stores_stop_new_starts),
-        TEST(an_agent_that_is_not_root_becomes_nobody_else),
-        TEST(what_was_proved_is_still_proved_after_a_restart),
-        TEST(without_its_pin_or_genesis_nothing_opens),
+        TEST(starts_are_rate_limited),
+        TEST(active_run_limit_denies_starts),
+        TEST(unacknowledged_results_deny_starts),
+        TEST(non_root_agent_cannot_switch_user),
+        TEST(verified_records_survive_a_restart),
+        TEST(open_fails_without_matching_pin_and_genesis),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,5 +1,5 @@
-// test_child.c - the network process is started as it should be, and again after it dies; and what else the
-// runner opens for others: the control socket, the word to the service manager.
+// test_child.c - tests of starting and restarting the network process, of the control socket, and of
+// sd_notify.
 #include "node/io/runner/sandbox/child.h"
 
 #include <errno.h>
@@ -55,13 +55,13 @@ static int tear_down(void **state)
     return 0;
 }
 
-// What this program does when it is started as a network process: looks around and says what it found, as
-// the name of a zone; then does as its argument says.
-static int be_network_process(int argc, char **argv)
+// Acts as a fake network process. Reports its descriptors, user and environment in a frame, then exits or
+// waits, depending on its argument.
+static int fake_network_process(int argc, char **argv)
 {
     struct link link;
     struct stat net, here;
-    struct frame frame = {.kind = FRAME_ZONE_WANT};
+    struct frame frame = {.kind = FRAME_ZONE_REQUEST};
     int listens = 0, flag = 0;
     socklen_t size = sizeof listens;
     link_init(&link, CHILD_RUNNER_FD);
@@ -89,7 +89,7 @@ static void start(struct world *world, const char *const *arguments, uint64_t no
     assert_int_equal(world->child.state, CHILD_STARTING);
 }
 
-static const char *hear(struct world *world, struct link_delivery *delivery)
+static const char *receive_report(struct world *world, struct link_delivery *delivery)
 {
     struct pollfd ready = {.fd = world->child.link.fd, .events = POLLIN};
     assert_int_equal(poll(&ready, 1, 20000), 1);
@@ -104,7 +104,7 @@ static int reap(struct world *world)
     return status;
 }
 
-static void it_finds_its_descriptors_its_folder_and_nothing_else(void **state)
+static void child_inherits_only_expected_descriptors(void **state)
 {
     struct world *world = *state;
     struct link_delivery delivery;
@@ -113,7 +113,7 @@ static void it_finds_its_descriptors_its_folder_and_nothing_else(void **state)
     int leaky = open("/dev/null", O_RDONLY);
     start(world, arguments, 1000);
     snprintf(expected, sizeof expected, "7-%d-%d-go", (int)geteuid(), (int)getegid());
-    assert_string_equal(hear(world, &delivery), expected);
+    assert_string_equal(receive_report(world, &delivery), expected);
     int status = reap(world);
     assert_true(WIFEXITED(status) && WEXITSTATUS(status) == 7);
     child_ended(&world->child, status, 1000);
@@ -125,25 +125,25 @@ static void expect_variables(struct world *world, const char *expected)
     struct link_delivery delivery;
     static const char *const arguments[] = {"variables"};
     start(world, arguments, 1000);
-    assert_string_equal(hear(world, &delivery), expected);
+    assert_string_equal(receive_report(world, &delivery), expected);
     child_ended(&world->child, reap(world), 1000);
     link_deinit(&world->child.link);
 }
 
-static void it_gets_settings_and_no_secrets(void **state)
+static void child_environment_has_no_secrets(void **state)
 {
     struct world *world = *state;
     setenv("TZ", "UTC", 1);
     setenv("A_SECRET", "/7xk+Zp==", 1);
     setenv("A_FILE", "/etc/passwd", 1);
     expect_variables(world, "zone ");
-    setenv("LD_PRELOAD", " ", 1); // a library is there, for what follows: none
+    setenv("LD_PRELOAD", " ", 1); // counts as a preloaded library without loading one
     expect_variables(world, "zone file ");
     unsetenv("LD_PRELOAD");
     unsetenv("TZ");
 }
 
-static void started_by_root_it_becomes_the_owner_of_net(void **state)
+static void child_of_root_runs_as_network_user(void **state)
 {
     struct world *world = *state;
     struct link_delivery delivery;
@@ -159,11 +159,11 @@ static void started_by_root_it_becomes_the_owner_of_net(void **state)
     assert_int_equal(fchown(world->dir.net, nobody->pw_uid, nobody->pw_gid), 0);
     start(world, arguments, 1000);
     snprintf(expected, sizeof expected, "7-%d-%d-go", (int)nobody->pw_uid, (int)nobody->pw_gid);
-    assert_string_equal(hear(world, &delivery), expected);
+    assert_string_equal(receive_report(world, &delivery), expected);
     child_ended(&world->child, reap(world), 1000);
 }
 
-static void deaths_are_answered_ever_later_and_a_long_life_resets_that(void **state)
+static void restart_backs_off_and_uptime_resets_delay(void **state)
 {
     struct world *world = *state;
     static const char *const arguments[] = {"go"};
@@ -184,18 +184,18 @@ static void deaths_are_answered_ever_later_and_a_long_life_resets_that(void **st
     assert_int_equal(child_deadline_ms(&world->child), now_ms + CHILD_RETRY_MS_MIN);
 }
 
-static void silence_is_death_unless_the_runner_slept(void **state)
+static void silent_child_is_killed_unless_runner_was_suspended(void **state)
 {
     struct world *world = *state;
     static const char *const arguments[] = {"stay"};
     struct link_delivery delivery;
     start(world, arguments, 1000);
-    hear(world, &delivery);
+    receive_report(world, &delivery);
     child_heard(&world->child, 2000);
     assert_int_equal(world->child.state, CHILD_UP);
     assert_false(child_tick(&world->child, 2000 + CHILD_SILENCE_MS - 1));
     assert_int_equal(world->child.state, CHILD_UP);
-    child_forgive(&world->child, 100000);
+    child_reset_watchdog(&world->child, 100000);
     assert_false(child_tick(&world->child, 100000 + CHILD_SILENCE_MS - 1));
     assert_int_equal(world->child.state, CHILD_UP);
     assert_false(child_tick(&world->child, 100000 + CHILD_SILENCE_MS));
@@ -212,15 +212,15 @@ static void a_forbidden_call_is_counted(void **state)
     static const char *const arguments[] = {"stay"};
     struct link_delivery delivery;
     start(world, arguments, 1000);
-    hear(world, &delivery);
-    kill(world->child.pid, SIGSYS); // what the kernel does to it then
+    receive_report(world, &delivery);
+    kill(world->child.pid, SIGSYS); // simulate a seccomp violation
     int status = reap(world);
     assert_true(WIFSIGNALED(status) && WTERMSIG(status) == SIGSYS);
     child_ended(&world->child, status, 1000);
     assert_int_equal(world->child.violations, 1);
 }
 
-static void asked_to_stop_it_is_not_started_again(void **state)
+static void stopped_child_is_not_restarted(void **state)
 {
     struct world *world = *state;
     static const char *const arguments[] = {"stay"};
@@ -255,7 +255,7 @@ static void a_deep_directory_has_a_control_socket_too(void **state)
     agent_dir_close(&deep);
 }
 
-static void the_service_manager_is_told_by_path_and_abstract_name(void **state)
+static void sd_notify_supports_path_and_abstract_socket(void **state)
 {
     struct world *world = *state;
     char path[SUPPORT_DIR_ROOM + 16], text[64], name[108];
@@ -278,25 +278,25 @@ static void the_service_manager_is_told_by_path_and_abstract_name(void **state)
         close(fd);
     }
     unsetenv("NOTIFY_SOCKET");
-    notice_service("READY=1"); // nobody to tell
+    notice_service("READY=1"); // does nothing without NOTIFY_SOCKET
 }
 
 int main(int argc, char **argv)
 {
     if (argc > 1 && strcmp(argv[1], CHILD_ARGUMENT) == 0)
-        return be_network_process(argc, argv);
+        return fake_network_process(argc, argv);
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
     const struct CMUnitTest tests[] = {
-        TEST(it_finds_its_descriptors_its_folder_and_nothing_else),
-        TEST(it_gets_settings_and_no_secrets),
-        TEST(started_by_root_it_becomes_the_owner_of_net),
-        TEST(deaths_are_answered_ever_later_and_a_long_life_resets_that),
-        TEST(silence_is_death_unless_the_runner_slept),
+        TEST(child_inherits_only_expected_descriptors),
+        TEST(child_environment_has_no_secrets),
+        TEST(child_of_root_runs_as_network_user),
+        TEST(restart_backs_off_and_uptime_resets_delay),
+        TEST(silent_child_is_killed_unless_runner_was_suspended),
         TEST(a_forbidden_call_is_counted),
-        TEST(asked_to_stop_it_is_not_started_again),
+        TEST(stopped_child_is_not_restarted),
         TEST(a_control_socket_left_by_a_crash_is_replaced),
         TEST(a_deep_directory_has_a_control_socket_too),
-        TEST(the_service_manager_is_told_by_path_and_abstract_name),
+        TEST(sd_notify_supports_path_and_abstract_socket),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

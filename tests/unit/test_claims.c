@@ -1,4 +1,4 @@
-// test_claims.c - the member table and what is taken into it: versions, clones, leaps, accusations.
+// test_claims.c - applying claims to the member list: versions, clones, version jumps and suspicions.
 #include "gossip/claims.h"
 #include "proto/envelope.h"
 
@@ -17,7 +17,7 @@ static struct node_id id_of(uint8_t number)
     return id;
 }
 
-struct table { // a table and the last envelope, whose bytes must outlive the call
+struct table { // a member list, and storage for the last envelope built
     struct members members;
     struct buffer envelope;
 };
@@ -42,7 +42,7 @@ static struct members_node *node_of(struct table *table, uint8_t number)
     return members_find(&table->members, &id);
 }
 
-// An envelope whose body is `text`; signatures are not looked at here.
+// Builds a claim whose body is `text`. The signature is left zero, because claims.c does not check it.
 static struct claims_claim claim_of(struct table *table, uint8_t signer, enum envelope_kind kind,
                                     const char *text)
 {
@@ -112,8 +112,8 @@ static void members_are_sorted_by_id_whatever_the_order_of_arrival(void **state)
     table_free(&table);
 }
 
-// What it showed before would be believed as what a time source says.
-static void a_clock_that_has_found_a_time_source_is_measured_anew(void **state)
+// Otherwise the old offset would be trusted as if it came from the time source.
+static void clock_offset_is_reset_when_the_peer_clock_is_set(void **state)
 {
     (void)state;
     for (int what = 0; what < 3; what++) {
@@ -126,7 +126,7 @@ static void a_clock_that_has_found_a_time_source_is_measured_anew(void **state)
         assert_int_equal(add_alive_text(&table, A, &alive, "the same"), 0);
         assert_true(node_of(&table, A)->clock.known);
         alive.incarnation++;
-        alive.clock_kept = what == 0;
+        alive.clock_synced = what == 0;
         alive.clock_trusted = true;
         alive.generation += what == 2;
         assert_int_equal(add_alive_text(&table, A, &alive, "set right"), 0);
@@ -136,7 +136,7 @@ static void a_clock_that_has_found_a_time_source_is_measured_anew(void **state)
     }
 }
 
-static void only_a_higher_version_is_news(void **state)
+static void only_a_higher_version_is_accepted(void **state)
 {
     (void)state;
     struct table table = table_new();
@@ -151,7 +151,7 @@ static void only_a_higher_version_is_news(void **state)
     table_free(&table);
 }
 
-static void a_claim_that_leaps_is_refused(void **state)
+static void version_too_far_ahead_is_rejected(void **state)
 {
     (void)state;
     struct table table = table_new();
@@ -164,11 +164,11 @@ static void a_claim_that_leaps_is_refused(void **state)
     assert_int_equal(add_alive(&table, A, 7 + CLAIMS_GENERATION_STEP_MAX + UINT64_C(1), 1), CLAIMS_LEAP);
     assert_int_equal(add_leave(&table, A, UINT64_MAX, UINT64_MAX), CLAIMS_LEAP);
     assert_int_equal(node_of(&table, A)->state, MEMBERS_ALIVE);
-    assert_int_equal(add_alive(&table, A, 7, 8), 0); // the true owner of the key can still speak
+    assert_int_equal(add_alive(&table, A, 7, 8), 0); // the real node can still publish claims
     table_free(&table);
 }
 
-static void of_two_bodies_of_one_version_all_keep_the_same(void **state)
+static void equal_versions_resolve_the_same_in_any_order(void **state)
 {
     (void)state;
     struct member_alive alive = alive_of(1, 1);
@@ -190,7 +190,7 @@ static void another_signature_over_the_same_body_is_nothing_new(void **state)
     struct member_alive alive = alive_of(1, 1);
     assert_int_equal(add_alive(&table, A, 1, 1), 0);
     struct claims_claim claim = claim_of(&table, A, ENVELOPE_ALIVE, "a11");
-    table.envelope.data[2 + NODE_ID_SIZE] ^= 1; // in the signature
+    table.envelope.data[2 + NODE_ID_SIZE] ^= 1; // flip a bit of the signature
     assert_int_equal(claims_add_alive(&table.members, &claim, &alive, NOW_MS), CLAIMS_KNOWN);
     table_free(&table);
 }
@@ -211,7 +211,7 @@ static void one_accuser_counts_once(void **state)
     table_free(&table);
 }
 
-static void an_accusation_is_bound_to_the_version_and_to_known_names(void **state)
+static void suspicion_needs_current_version_and_known_members(void **state)
 {
     (void)state;
     struct table table = table_new();
@@ -220,21 +220,22 @@ static void an_accusation_is_bound_to_the_version_and_to_known_names(void **stat
     assert_int_equal(accuse(&table, B, A, 1, 4), CLAIMS_STALE);
     assert_int_equal(accuse(&table, B, A, 1, 6), CLAIMS_UNKNOWN);
     assert_int_equal(accuse(&table, B, A, UINT64_MAX, UINT64_MAX), CLAIMS_UNKNOWN);
-    assert_int_equal(accuse(&table, B, D, 1, 1), CLAIMS_UNKNOWN); // no such target
-    assert_int_equal(accuse(&table, D, A, 1, 5), CLAIMS_UNKNOWN); // no such accuser
-    assert_int_equal(accuse(&table, A, A, 1, 5), CLAIMS_UNKNOWN); // of itself
+    assert_int_equal(accuse(&table, B, D, 1, 1), CLAIMS_UNKNOWN); // unknown target
+    assert_int_equal(accuse(&table, D, A, 1, 5), CLAIMS_UNKNOWN); // unknown accuser
+    assert_int_equal(accuse(&table, A, A, 1, 5), CLAIMS_UNKNOWN); // a member cannot suspect itself
     assert_int_equal(node_of(&table, A)->state, MEMBERS_ALIVE);
     table_free(&table);
 }
 
-static void its_own_newer_claim_clears_the_accused(void **state)
+static void newer_alive_claim_clears_suspicion(void **state)
 {
     (void)state;
     struct table table = table_new();
     add_alive(&table, A, 1, 1);
     add_alive(&table, B, 1, 1);
     accuse(&table, B, A, 1, 1);
-    assert_int_equal(add_alive(&table, A, 1, 1), CLAIMS_KNOWN); // the accused version again: no defence
+    // Repeating the suspected version is not a refutation
+    assert_int_equal(add_alive(&table, A, 1, 1), CLAIMS_KNOWN);
     assert_int_equal(node_of(&table, A)->state, MEMBERS_SUSPECT);
     assert_int_equal(add_alive(&table, A, 1, 2), 0);
     assert_int_equal(node_of(&table, A)->state, MEMBERS_ALIVE);
@@ -254,18 +255,19 @@ static void leaving_beats_the_same_version_but_not_a_later_one(void **state)
     assert_int_equal(node_of(&table, A)->state, MEMBERS_LEFT);
     assert_int_equal(add_alive(&table, A, 2, 1), 0);
     assert_int_equal(node_of(&table, A)->state, MEMBERS_ALIVE);
-    assert_int_equal(add_leave(&table, B, 1, 1), 0); // never met: its old claims must not bring it in
+    // An unknown member's leave must still block its old claims
+    assert_int_equal(add_leave(&table, B, 1, 1), 0);
     assert_int_equal(add_alive(&table, B, 1, 1), CLAIMS_KNOWN);
     table_free(&table);
 }
 
-static void a_restarted_member_has_to_be_heard_again(void **state)
+static void restarted_member_must_be_confirmed_again(void **state)
 {
     (void)state;
     struct table table = table_new();
     add_alive(&table, A, 1, 1);
     assert_false(members_is_counted(node_of(&table, A)));
-    members_hear(&table.members, node_of(&table, A), NOW_MS, true, NOW_MS);
+    members_confirm(&table.members, node_of(&table, A), NOW_MS, true, NOW_MS);
     assert_true(members_is_counted(node_of(&table, A)));
     add_alive(&table, A, 1, 2);
     assert_true(members_is_counted(node_of(&table, A)));
@@ -274,7 +276,7 @@ static void a_restarted_member_has_to_be_heard_again(void **state)
     table_free(&table);
 }
 
-static void an_answer_revives_only_who_was_never_accused(void **state)
+static void ack_revives_only_unsuspected_members(void **state)
 {
     (void)state;
     struct table table = table_new();
@@ -283,9 +285,10 @@ static void an_answer_revives_only_who_was_never_accused(void **state)
     accuse(&table, B, A, 1, 1);
     members_move(&table.members, node_of(&table, A), MEMBERS_DEAD, NOW_MS);
     members_move(&table.members, node_of(&table, B), MEMBERS_DEAD, NOW_MS);
-    members_hear(&table.members, node_of(&table, A), NOW_MS, true, NOW_MS);
-    members_hear(&table.members, node_of(&table, B), NOW_MS, true, NOW_MS);
-    assert_int_equal(node_of(&table, A)->state, MEMBERS_DEAD); // it must refute, so that all agree
+    members_confirm(&table.members, node_of(&table, A), NOW_MS, true, NOW_MS);
+    members_confirm(&table.members, node_of(&table, B), NOW_MS, true, NOW_MS);
+    // A suspected member must refute, so that all nodes agree
+    assert_int_equal(node_of(&table, A)->state, MEMBERS_DEAD);
     assert_int_equal(node_of(&table, B)->state, MEMBERS_ALIVE);
     table_free(&table);
 }
@@ -302,7 +305,7 @@ static void a_new_address_counts_once_it_answered(void **state)
     alive.address_count = 2;
     assert_int_equal(add_alive_text(&table, A, &alive, "both"), 0);
     assert_true(members_address(node_of(&table, A), &found));
-    assert_true(address_equal(&found, &home)); // still listed, still proven
+    assert_true(address_equal(&found, &home)); // the verified address is still advertised
     alive.incarnation = 3;
     alive.addresses = &addresses[1];
     alive.address_count = 1;
@@ -324,7 +327,7 @@ static void the_fingerprint_is_the_same_for_the_same_live_members(void **state)
     struct packet_fingerprint before = members_fingerprint(&one.members);
     struct packet_fingerprint same = members_fingerprint(&other.members);
     assert_true(packet_fingerprint_equal(&before, &same));
-    add_alive(&one, A, 1, 2); // a refutation only: worth no repair
+    add_alive(&one, A, 1, 2); // a refutation alone must not trigger anti-entropy
     struct packet_fingerprint refuted = members_fingerprint(&one.members);
     assert_true(packet_fingerprint_equal(&before, &refuted));
     struct member_alive drained = alive_of(1, 3);
@@ -341,7 +344,7 @@ static void the_fingerprint_is_the_same_for_the_same_live_members(void **state)
     table_free(&other);
 }
 
-static void changes_are_handed_out_once(void **state)
+static void each_change_is_reported_once(void **state)
 {
     (void)state;
     struct table table = table_new();
@@ -355,10 +358,10 @@ static void changes_are_handed_out_once(void **state)
     assert_true(members_next_change(&table.members, &id));
     assert_int_equal(id.b[0], A);
     assert_false(members_next_change(&table.members, &id));
-    add_alive(&table, A, 1, 2); // known: no change
+    add_alive(&table, A, 1, 2); // a known claim is not a change
     assert_false(members_next_change(&table.members, &id));
     members_remove(&table.members, node_of(&table, A));
-    assert_true(members_next_change(&table.members, &id)); // that it is gone
+    assert_true(members_next_change(&table.members, &id)); // removal is reported as a change
     assert_null(node_of(&table, A));
     table_free(&table);
 }
@@ -367,20 +370,20 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(members_are_sorted_by_id_whatever_the_order_of_arrival),
-        cmocka_unit_test(a_clock_that_has_found_a_time_source_is_measured_anew),
-        cmocka_unit_test(only_a_higher_version_is_news),
-        cmocka_unit_test(a_claim_that_leaps_is_refused),
-        cmocka_unit_test(of_two_bodies_of_one_version_all_keep_the_same),
+        cmocka_unit_test(clock_offset_is_reset_when_the_peer_clock_is_set),
+        cmocka_unit_test(only_a_higher_version_is_accepted),
+        cmocka_unit_test(version_too_far_ahead_is_rejected),
+        cmocka_unit_test(equal_versions_resolve_the_same_in_any_order),
         cmocka_unit_test(another_signature_over_the_same_body_is_nothing_new),
         cmocka_unit_test(one_accuser_counts_once),
-        cmocka_unit_test(an_accusation_is_bound_to_the_version_and_to_known_names),
-        cmocka_unit_test(its_own_newer_claim_clears_the_accused),
+        cmocka_unit_test(suspicion_needs_current_version_and_known_members),
+        cmocka_unit_test(newer_alive_claim_clears_suspicion),
         cmocka_unit_test(leaving_beats_the_same_version_but_not_a_later_one),
-        cmocka_unit_test(a_restarted_member_has_to_be_heard_again),
-        cmocka_unit_test(an_answer_revives_only_who_was_never_accused),
+        cmocka_unit_test(restarted_member_must_be_confirmed_again),
+        cmocka_unit_test(ack_revives_only_unsuspected_members),
         cmocka_unit_test(a_new_address_counts_once_it_answered),
         cmocka_unit_test(the_fingerprint_is_the_same_for_the_same_live_members),
-        cmocka_unit_test(changes_are_handed_out_once),
+        cmocka_unit_test(each_change_is_reported_once),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

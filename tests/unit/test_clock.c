@@ -1,4 +1,4 @@
-// test_clock.c - may this machine's clock be believed, and by which time does it go where it may not.
+// test_clock.c - tests when a node trusts its clock, and which time it uses when it does not.
 #include "node/core/intake/clock_judge.h"
 #include "node/core/intake/intake.h"
 #include "node/core/self/clock.h"
@@ -16,252 +16,252 @@
 
 enum { OTHER = SUPPORT_NODE + 1 };
 
-static struct support_room *const room = &support_room_fixture;
+static struct support_room *const core = &support_room_fixture;
 
 static int set_up(void **state)
 {
     support_room_set_up(state);
-    clock_advance(&room->intake, SUPPORT_WALL_MS);
+    clock_advance(&core->intake, SUPPORT_WALL_MS);
     return 0;
 }
 
-// The clock shows this now, and is looked at.
-static void show(int64_t shown_ms)
+// Sets the system clock to `shown_ms` and reevaluates whether it is trusted.
+static void set_clock(int64_t shown_ms)
 {
-    clock_advance(&room->intake, shown_ms);
-    clock_judge(&room->intake);
+    clock_advance(&core->intake, shown_ms);
+    clock_evaluate(&core->intake);
 }
 
-static void meet(size_t count)
+static void add_peers(size_t count)
 {
     for (uint8_t i = 0; i < count; i++)
-        (void)support_room_meet(room, (uint8_t)(OTHER + i), NULL);
+        (void)support_room_add_peer(core, (uint8_t)(OTHER + i), NULL);
 }
 
-// Everybody is asked, and the clock looked at.
+// Lets all members report clocks that are `ahead_ms` ahead of ours, then reevaluates our clock.
 static void compare(int64_t ahead_ms)
 {
-    support_room_talk(room, 10000, ahead_ms);
-    show(room->self.clock.shown_ms);
+    support_room_gossip(core, 10000, ahead_ms);
+    set_clock(core->self.clock.system_ms);
 }
 
-static void is_trusted_at(int64_t wall_ms)
+static void assert_trusted_at(int64_t wall_ms)
 {
-    assert_true(clock_is_trusted(&room->self));
-    assert_string_equal(room->self.clock.reason, "");
-    assert_int_equal(room->self.wall_ms, wall_ms);
+    assert_true(clock_is_trusted(&core->self));
+    assert_string_equal(core->self.clock.reason, "");
+    assert_int_equal(core->self.wall_ms, wall_ms);
 }
 
-static void a_time_before_this_program_was_made_is_wrong(void **state)
-{
-    (void)state;
-    show(SUPPORT_WALL_MS);
-    is_trusted_at(SUPPORT_WALL_MS);
-    room->self.clock.built_ms = SUPPORT_WALL_MS + 1;
-    show(SUPPORT_WALL_MS);
-    assert_false(clock_is_trusted(&room->self));
-    assert_int_equal(reason_code(room->self.clock.reason), REASON_CLOCK_BEFORE_BUILD);
-    assert_non_null(support_room_next(room, EFFECT_NOTICE));
-}
-
-static void who_comes_up_in_the_past_goes_on_where_the_stored_times_end(void **state)
+static void time_before_the_build_is_distrusted(void **state)
 {
     (void)state;
-    room->self.clock.stored_ms = SUPPORT_WALL_MS + 10 * HOUR_MS;
-    show(SUPPORT_WALL_MS);
-    assert_false(clock_is_trusted(&room->self));
-    assert_int_equal(room->self.wall_ms, SUPPORT_WALL_MS + 10 * HOUR_MS);
-    support_room_pass(room, 11 * HOUR_MS); // that it shows a later time by then makes it no better
-    show(room->self.clock.shown_ms);
-    assert_false(clock_is_trusted(&room->self));
-    assert_int_equal(room->self.wall_ms, SUPPORT_WALL_MS + 21 * HOUR_MS);
+    set_clock(SUPPORT_WALL_MS);
+    assert_trusted_at(SUPPORT_WALL_MS);
+    core->self.clock.built_ms = SUPPORT_WALL_MS + 1;
+    set_clock(SUPPORT_WALL_MS);
+    assert_false(clock_is_trusted(&core->self));
+    assert_int_equal(reason_code(core->self.clock.reason), REASON_CLOCK_BEFORE_BUILD);
+    assert_non_null(support_room_next(core, EFFECT_NOTICE));
 }
 
-static void others_that_agree_outweigh_what_is_stored(void **state)
+static void boot_in_the_past_resumes_from_stored_time(void **state)
 {
     (void)state;
-    room->self.clock.stored_ms = SUPPORT_WALL_MS + 10 * HOUR_MS;
-    show(SUPPORT_WALL_MS);
-    meet(1);
+    core->self.clock.stored_ms = SUPPORT_WALL_MS + 10 * HOUR_MS;
+    set_clock(SUPPORT_WALL_MS);
+    assert_false(clock_is_trusted(&core->self));
+    assert_int_equal(core->self.wall_ms, SUPPORT_WALL_MS + 10 * HOUR_MS);
+    support_room_advance(core, 11 * HOUR_MS); // passing the stored time does not restore trust
+    set_clock(core->self.clock.system_ms);
+    assert_false(clock_is_trusted(&core->self));
+    assert_int_equal(core->self.wall_ms, SUPPORT_WALL_MS + 21 * HOUR_MS);
+}
+
+static void agreeing_peers_override_the_stored_time(void **state)
+{
+    (void)state;
+    core->self.clock.stored_ms = SUPPORT_WALL_MS + 10 * HOUR_MS;
+    set_clock(SUPPORT_WALL_MS);
+    add_peers(1);
     compare(0);
-    is_trusted_at(room->self.clock.shown_ms);
-    assert_true(room->self.clock.stored_ms <= room->self.clock.shown_ms);
+    assert_trusted_at(core->self.clock.system_ms);
+    assert_true(core->self.clock.stored_ms <= core->self.clock.system_ms);
 }
 
-static void a_clock_far_from_the_others_goes_by_theirs(void **state)
+static void clock_far_from_peers_uses_their_time(void **state)
 {
     (void)state;
-    meet(3);
+    add_peers(3);
     compare(CLOCK_FAR_MS / 2);
-    is_trusted_at(room->self.clock.shown_ms);
+    assert_trusted_at(core->self.clock.system_ms);
     compare(2 * HOUR_MS);
-    assert_false(clock_is_trusted(&room->self));
-    assert_int_equal(reason_code(room->self.clock.reason), REASON_CLOCK_BEHIND);
-    assert_int_equal(reason_number(room->self.clock.reason, "count"), 3);
-    assert_true(llabs(room->self.wall_ms - room->self.clock.shown_ms - 2 * HOUR_MS) <= CLOCK_CORRECT_MS);
-    compare(0); // it was set right
-    is_trusted_at(room->self.clock.shown_ms);
+    assert_false(clock_is_trusted(&core->self));
+    assert_int_equal(reason_code(core->self.clock.reason), REASON_CLOCK_BEHIND);
+    assert_int_equal(reason_number(core->self.clock.reason, "count"), 3);
+    assert_true(llabs(core->self.wall_ms - core->self.clock.system_ms - 2 * HOUR_MS) <= CLOCK_CORRECT_MS);
+    compare(0); // the clock was corrected
+    assert_trusted_at(core->self.clock.system_ms);
 }
 
-static void who_hears_the_others_no_more_believes_that_they_went_on(void **state)
+static void correction_is_kept_after_losing_all_peers(void **state)
 {
     (void)state;
-    meet(3);
+    add_peers(3);
     compare(2 * HOUR_MS);
-    const int64_t correction_ms = room->self.clock.correction_ms;
+    const int64_t correction_ms = core->self.clock.correction_ms;
     for (uint8_t i = 0; i < 3; i++) {
-        const struct envelope_signer signer = support_signer(&room->self.fleet, (uint8_t)(OTHER + i));
+        const struct envelope_signer signer = support_signer(&core->self.fleet, (uint8_t)(OTHER + i));
         const struct node_id id = node_id_of(&signer.key);
-        support_room_lose(room, &id);
+        support_room_lose(core, &id);
     }
-    support_room_pass(room, HOUR_MS);
-    show(room->self.clock.shown_ms);
-    assert_false(clock_is_trusted(&room->self));
-    assert_int_equal(room->self.clock.correction_ms, correction_ms);
+    support_room_advance(core, HOUR_MS);
+    set_clock(core->self.clock.system_ms);
+    assert_false(clock_is_trusted(&core->self));
+    assert_int_equal(core->self.clock.correction_ms, correction_ms);
 }
 
-static void of_two_that_differ_neither_condemns_itself(void **state)
+static void one_disagreeing_peer_does_not_cause_distrust(void **state)
 {
     (void)state;
-    meet(1);
+    add_peers(1);
     compare(2 * HOUR_MS);
-    is_trusted_at(room->self.clock.shown_ms);
-    assert_true(clock_is_disputed(&room->self));
-    assert_int_equal(clock_error_ms(&room->self), UINT32_MAX); // but it says how wrong it may be
+    assert_trusted_at(core->self.clock.system_ms);
+    assert_true(clock_is_disputed(&core->self));
+    assert_int_equal(clock_error_ms(&core->self), UINT32_MAX); // the node reports an unbounded clock error
 }
 
-static void a_person_can_vouch_against_the_disk_but_not_against_the_fleet(void **state)
+static void user_trust_overrides_disk_but_not_peers(void **state)
 {
     (void)state;
-    room->self.clock.stored_ms = SUPPORT_WALL_MS + 10 * HOUR_MS;
-    show(SUPPORT_WALL_MS);
-    support_room_forget(room);
-    const uint64_t ticket = clock_vouch(&room->intake, true);
-    is_trusted_at(SUPPORT_WALL_MS);
-    const struct effect *vouched = support_room_next(room, EFFECT_STORE);
+    core->self.clock.stored_ms = SUPPORT_WALL_MS + 10 * HOUR_MS;
+    set_clock(SUPPORT_WALL_MS);
+    support_room_drain(core);
+    const uint64_t ticket = clock_vouch(&core->intake, true);
+    assert_trusted_at(SUPPORT_WALL_MS);
+    const struct effect *vouched = support_room_next(core, EFFECT_STORE);
     assert_string_equal(vouched->is.write.key, CLOCK_VOUCHED_KEY);
     assert_true(vouched->is.write.ticket <= ticket);
-    meet(3);
+    add_peers(3);
     compare(2 * HOUR_MS);
-    assert_false(clock_is_trusted(&room->self));
+    assert_false(clock_is_trusted(&core->self));
 }
 
-static void a_clock_that_was_set_is_believed_after_the_others_were_asked(void **state)
+static void clock_jump_is_checked_against_peers(void **state)
 {
     (void)state;
-    meet(3);
+    add_peers(3);
     compare(0);
-    const int64_t before_ms = room->self.wall_ms;
-    show(room->self.clock.shown_ms + 2 * HOUR_MS);
-    assert_true(clock_is_in_doubt(&room->self));
-    assert_int_equal(room->self.wall_ms, before_ms); // until then as if it had not been
-    support_room_talk(room, 5000, -2 * HOUR_MS);
-    clock_advance(&room->intake, room->self.clock.shown_ms);
-    clock_tick(&room->intake);
-    assert_false(clock_is_in_doubt(&room->self));
-    assert_false(clock_is_trusted(&room->self));
-    assert_true(llabs(room->self.wall_ms - before_ms - 5000) <= CLOCK_CORRECT_MS);
+    const int64_t before_ms = core->self.wall_ms;
+    set_clock(core->self.clock.system_ms + 2 * HOUR_MS);
+    assert_true(clock_is_in_doubt(&core->self));
+    assert_int_equal(core->self.wall_ms, before_ms); // the jump is ignored until peers have been consulted
+    support_room_gossip(core, 5000, -2 * HOUR_MS);
+    clock_advance(&core->intake, core->self.clock.system_ms);
+    clock_tick(&core->intake);
+    assert_false(clock_is_in_doubt(&core->self));
+    assert_false(clock_is_trusted(&core->self));
+    assert_true(llabs(core->self.wall_ms - before_ms - 5000) <= CLOCK_CORRECT_MS);
 }
 
-static void who_is_alone_believes_what_the_clock_shows(void **state)
+static void single_node_trusts_its_clock(void **state)
 {
     (void)state;
-    show(SUPPORT_WALL_MS + 2 * HOUR_MS);
-    assert_false(clock_is_in_doubt(&room->self));
-    is_trusted_at(SUPPORT_WALL_MS + 2 * HOUR_MS);
+    set_clock(SUPPORT_WALL_MS + 2 * HOUR_MS);
+    assert_false(clock_is_in_doubt(&core->self));
+    assert_trusted_at(SUPPORT_WALL_MS + 2 * HOUR_MS);
 }
 
-static void a_time_is_stored_when_the_clock_has_proved_itself(void **state)
+static void time_is_stored_once_the_clock_is_stable(void **state)
 {
     (void)state;
-    room->self.clock.set_ms = room->self.now_ms;
-    support_room_pass(room, CLOCK_PROVEN_MS - 1);
-    show(room->self.clock.shown_ms);
-    assert_int_equal(room->self.clock.stored_ms, 0);
-    support_room_pass(room, 1);
-    show(room->self.clock.shown_ms);
-    assert_int_equal(room->self.clock.stored_ms, room->self.clock.shown_ms);
+    core->self.clock.set_ms = core->self.now_ms;
+    support_room_advance(core, CLOCK_PROVEN_MS - 1);
+    set_clock(core->self.clock.system_ms);
+    assert_int_equal(core->self.clock.stored_ms, 0);
+    support_room_advance(core, 1);
+    set_clock(core->self.clock.system_ms);
+    assert_int_equal(core->self.clock.stored_ms, core->self.clock.system_ms);
 }
 
-static void a_wrong_year_makes_nothing_old(void **state)
+static void forward_jump_does_not_age_records(void **state)
 {
     (void)state;
-    room->self.clock.aged_ms = room->self.now_ms;
-    support_room_pass(room, 1000);
-    show(SUPPORT_WALL_MS + 365 * 24 * HOUR_MS);
-    assert_int_equal(clock_old_ms(&room->self), SUPPORT_WALL_MS + 1000 + CLOCK_OLD_SPEED * 1000);
-    clock_kernel(&room->intake,
-                 &(struct event_clock){.is_synchronised = true}); // unless a time source says so
-    show(room->self.clock.shown_ms);
-    assert_int_equal(clock_old_ms(&room->self), room->self.wall_ms);
+    core->self.clock.aged_ms = core->self.now_ms;
+    support_room_advance(core, 1000);
+    set_clock(SUPPORT_WALL_MS + 365 * 24 * HOUR_MS);
+    assert_int_equal(clock_aging_ms(&core->self), SUPPORT_WALL_MS + 1000 + CLOCK_AGING_SPEED * 1000);
+    // A synchronized clock lifts the speed limit
+    clock_kernel(&core->intake, &(struct event_clock){.is_synchronised = true});
+    set_clock(core->self.clock.system_ms);
+    assert_int_equal(clock_aging_ms(&core->self), core->self.wall_ms);
 }
 
-static void an_error_is_told_smaller_only_when_it_stays_so(void **state)
+static void reported_error_shrinks_with_hysteresis(void **state)
 {
     (void)state;
     const struct event_clock good = {.is_synchronised = true, .error_ms = 90},
                              bad = {.is_synchronised = true, .error_ms = 101};
-    clock_kernel(&room->intake, &bad);
-    assert_int_equal(clock_error_ms(&room->self), 1000);
-    clock_kernel(&room->intake, &good);
-    assert_int_equal(clock_error_ms(&room->self), 1000);
-    support_room_pass(room, CLOCK_BETTER_MS);
-    clock_kernel(&room->intake, &good);
-    assert_int_equal(clock_error_ms(&room->self), 100);
-    clock_kernel(&room->intake, &bad);
-    assert_int_equal(clock_error_ms(&room->self), 1000);
+    clock_kernel(&core->intake, &bad);
+    assert_int_equal(clock_error_ms(&core->self), 1000);
+    clock_kernel(&core->intake, &good);
+    assert_int_equal(clock_error_ms(&core->self), 1000);
+    support_room_advance(core, CLOCK_BETTER_MS);
+    clock_kernel(&core->intake, &good);
+    assert_int_equal(clock_error_ms(&core->self), 100);
+    clock_kernel(&core->intake, &bad);
+    assert_int_equal(clock_error_ms(&core->self), 1000);
 }
 
-// It had come up a day ahead, and claimed by that.
-static void what_was_written_in_a_false_time_is_undone(void **state)
+// The clock was a day ahead, and the node advanced its cursor by that time.
+static void writes_made_with_a_wrong_clock_are_undone(void **state)
 {
     (void)state;
     const struct definition definition = support_definition("backup");
-    struct job *job = support_room_job(room, &definition);
-    clock_begin(&room->intake);
-    clock_follow(&room->intake);
-    show(SUPPORT_WALL_MS + 24 * HOUR_MS);
-    clock_follow(&room->intake);
-    job->triggers[0].cursor.decided_ms = room->self.wall_ms;
-    assert_false(room->self.clock.is_over);
-    show(SUPPORT_WALL_MS);
-    clock_follow(&room->intake);
-    assert_true(room->self.clock.is_over);
-    support_room_forget(room);
-    clock_end(&room->intake);
-    const struct effect *undo = support_room_next(room, EFFECT_STORE);
+    struct job *job = support_room_job(core, &definition);
+    clock_begin(&core->intake);
+    clock_handle_jump(&core->intake);
+    set_clock(SUPPORT_WALL_MS + 24 * HOUR_MS);
+    clock_handle_jump(&core->intake);
+    job->triggers[0].cursor.decided_ms = core->self.wall_ms;
+    assert_false(core->self.clock.must_restart);
+    set_clock(SUPPORT_WALL_MS);
+    clock_handle_jump(&core->intake);
+    assert_true(core->self.clock.must_restart);
+    support_room_drain(core);
+    clock_end(&core->intake);
+    const struct effect *undo = support_room_next(core, EFFECT_STORE);
     assert_int_equal(undo->is.write.kind, EFFECT_WRITE_UNDO);
     assert_int_equal(undo->is.write.after_ms, SUPPORT_WALL_MS);
-    assert_string_equal(undo->is.write.job, ""); // of all jobs
-    assert_non_null(support_room_next(room, EFFECT_AGAIN));
-    clock_end(&room->intake);
-    assert_null(support_room_next(room, EFFECT_AGAIN));
+    assert_string_equal(undo->is.write.job, ""); // an empty name means all jobs
+    assert_non_null(support_room_next(core, EFFECT_RESTART));
+    clock_end(&core->intake);
+    assert_null(support_room_next(core, EFFECT_RESTART));
 }
 
-static void a_clock_set_back_a_little_only_lives_through_it_again(void **state)
+static void small_backward_step_undoes_nothing(void **state)
 {
     (void)state;
-    clock_begin(&room->intake);
-    clock_follow(&room->intake);
-    support_room_pass(room, CLOCK_BACK_MS - 1);
-    show(room->self.clock.shown_ms);
-    show(SUPPORT_WALL_MS);
-    clock_follow(&room->intake);
-    assert_false(room->self.clock.is_over);
-    is_trusted_at(SUPPORT_WALL_MS);
+    clock_begin(&core->intake);
+    clock_handle_jump(&core->intake);
+    support_room_advance(core, CLOCK_BACK_MS - 1);
+    set_clock(core->self.clock.system_ms);
+    set_clock(SUPPORT_WALL_MS);
+    clock_handle_jump(&core->intake);
+    assert_false(core->self.clock.must_restart);
+    assert_trusted_at(SUPPORT_WALL_MS);
 }
 
-static void while_the_disk_is_read_it_may_be_this_clock_that_is_wrong(void **state)
+static void horizon_allows_for_a_wrong_clock_while_loading(void **state)
 {
     (void)state;
-    assert_int_equal(clock_horizon_ms(&room->self), SUPPORT_WALL_MS + LEARN_AHEAD_MS);
-    room->self.clock.stored_ms = SUPPORT_WALL_MS + HOUR_MS;
-    assert_int_equal(clock_horizon_ms(&room->self), SUPPORT_WALL_MS + LEARN_AHEAD_MS);
-    room->self.is_ready = false;
-    assert_int_equal(clock_horizon_ms(&room->self),
+    assert_int_equal(clock_horizon_ms(&core->self), SUPPORT_WALL_MS + LEARN_AHEAD_MS);
+    core->self.clock.stored_ms = SUPPORT_WALL_MS + HOUR_MS;
+    assert_int_equal(clock_horizon_ms(&core->self), SUPPORT_WALL_MS + LEARN_AHEAD_MS);
+    core->self.is_ready = false;
+    assert_int_equal(clock_horizon_ms(&core->self),
                      SUPPORT_WALL_MS + HOUR_MS + CLOCK_STORE_MS + LEARN_AHEAD_MS);
-    room->self.clock.built_ms = SUPPORT_WALL_MS + 1;
-    assert_true(clock_horizon_ms(&room->self) == INT64_MAX);
+    core->self.clock.built_ms = SUPPORT_WALL_MS + 1;
+    assert_true(clock_horizon_ms(&core->self) == INT64_MAX);
 }
 
 #define TEST(test) cmocka_unit_test_setup_teardown(test, set_up, support_room_tear_down)
@@ -269,21 +269,21 @@ static void while_the_disk_is_read_it_may_be_this_clock_that_is_wrong(void **sta
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST(a_time_before_this_program_was_made_is_wrong),
-        TEST(who_comes_up_in_the_past_goes_on_where_the_stored_times_end),
-        TEST(others_that_agree_outweigh_what_is_stored),
-        TEST(a_clock_far_from_the_others_goes_by_theirs),
-        TEST(who_hears_the_others_no_more_believes_that_they_went_on),
-        TEST(of_two_that_differ_neither_condemns_itself),
-        TEST(a_person_can_vouch_against_the_disk_but_not_against_the_fleet),
-        TEST(a_clock_that_was_set_is_believed_after_the_others_were_asked),
-        TEST(who_is_alone_believes_what_the_clock_shows),
-        TEST(a_time_is_stored_when_the_clock_has_proved_itself),
-        TEST(a_wrong_year_makes_nothing_old),
-        TEST(an_error_is_told_smaller_only_when_it_stays_so),
-        TEST(what_was_written_in_a_false_time_is_undone),
-        TEST(a_clock_set_back_a_little_only_lives_through_it_again),
-        TEST(while_the_disk_is_read_it_may_be_this_clock_that_is_wrong),
+        TEST(time_before_the_build_is_distrusted),
+        TEST(boot_in_the_past_resumes_from_stored_time),
+        TEST(agreeing_peers_override_the_stored_time),
+        TEST(clock_far_from_peers_uses_their_time),
+        TEST(correction_is_kept_after_losing_all_peers),
+        TEST(one_disagreeing_peer_does_not_cause_distrust),
+        TEST(user_trust_overrides_disk_but_not_peers),
+        TEST(clock_jump_is_checked_against_peers),
+        TEST(single_node_trusts_its_clock),
+        TEST(time_is_stored_once_the_clock_is_stable),
+        TEST(forward_jump_does_not_age_records),
+        TEST(reported_error_shrinks_with_hysteresis),
+        TEST(writes_made_with_a_wrong_clock_are_undone),
+        TEST(small_backward_step_undoes_nothing),
+        TEST(horizon_allows_for_a_wrong_clock_while_loading),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

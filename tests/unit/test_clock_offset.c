@@ -1,4 +1,4 @@
-// test_clock_offset.c - how far a peer's wall clock is off, from the samples in pings and acks.
+// test_clock_offset.c - estimating a peer's clock offset from pings and acks.
 #include "gossip/clock_offset.h"
 
 #include <setjmp.h>
@@ -6,7 +6,7 @@
 
 #include <cmocka.h>
 
-// Their clock is `off` ahead of ours; the way there takes `there_ms`, the way back `back_ms`.
+// Builds a sample for a peer whose clock is `off` ms ahead, with one-way delays `there_ms` and `back_ms`.
 static struct clock_offset_sample sample_of(uint64_t at_ms, uint64_t there_ms, uint64_t back_ms, int64_t off)
 {
     int64_t wall_ms = 1790000000000 + (int64_t)at_ms;
@@ -26,7 +26,7 @@ static void assert_holds(const struct clock_offset *offset, uint64_t now_ms, int
     assert_true(truth_ms >= offset->offset_ms - unsure_ms && truth_ms <= offset->offset_ms + unsure_ms);
 }
 
-static void the_truth_lies_within_the_uncertainty_however_lopsided_the_way(void **state)
+static void error_bound_holds_for_asymmetric_delays(void **state)
 {
     (void)state;
     for (uint64_t there_ms = 0; there_ms <= 40; there_ms++) {
@@ -38,7 +38,7 @@ static void the_truth_lies_within_the_uncertainty_however_lopsided_the_way(void 
     }
 }
 
-static void the_surest_sample_is_kept_until_it_ages(void **state)
+static void most_accurate_sample_is_kept_until_it_ages(void **state)
 {
     (void)state;
     struct clock_offset offset = {0};
@@ -46,12 +46,12 @@ static void the_surest_sample_is_kept_until_it_ages(void **state)
     clock_offset_add(&offset, &sure);
     clock_offset_add(&offset, &unsure);
     assert_int_equal(offset.at_ms, 1002);
-    unsure = sample_of(600000, 50, 50, 500); // after ten minutes 2 ms have become over 120
+    unsure = sample_of(600000, 50, 50, 500); // after ten minutes the 2 ms uncertainty has grown past 120 ms
     clock_offset_add(&offset, &unsure);
     assert_int_equal(offset.at_ms, 600100);
 }
 
-static void a_clock_that_was_set_shows_at_once(void **state)
+static void peer_clock_step_replaces_the_estimate(void **state)
 {
     (void)state;
     struct clock_offset offset = {0};
@@ -71,29 +71,30 @@ static void a_sample_during_which_our_clock_was_set_is_ignored(void **state)
     assert_false(offset.known);
 }
 
-static void the_median_ignores_the_unknown_and_the_liar(void **state)
+static void median_ignores_unknown_offsets_and_outliers(void **state)
 {
     (void)state;
     struct clock_offset good[3] = {
         {.offset_ms = 3, .known = true}, {.offset_ms = -2, .known = true}, {.offset_ms = 1, .known = true}};
-    struct clock_offset liar = {.offset_ms = 86400000, .known = true}, unknown = {.offset_ms = -86400000};
-    const struct clock_offset *all[] = {&good[0], &liar, &unknown, &good[1], &good[2]};
+    struct clock_offset outlier = {.offset_ms = 86400000, .known = true}, unknown = {.offset_ms = -86400000};
+    const struct clock_offset *all[] = {&good[0], &outlier, &unknown, &good[1], &good[2]};
     assert_int_equal(clock_offset_median_ms(all, COUNT_OF(all), 0), 1);
     assert_int_equal(clock_offset_median_ms(all, 0, 0), 0);
-    const struct clock_offset own = {.known = true}, *two[] = {&liar, &own}, *behind[] = {&own, &good[1]};
-    assert_int_equal(clock_offset_median_ms(two, 2, 0), 0); // of two in the middle the one nearer to zero
-    assert_int_equal(clock_offset_median_ms(two, 2, 80000000), liar.offset_ms);
+    const struct clock_offset own = {.known = true}, *two[] = {&outlier, &own}, *behind[] = {&own, &good[1]};
+    // For an even count, the middle value nearer to zero
+    assert_int_equal(clock_offset_median_ms(two, 2, 0), 0);
+    assert_int_equal(clock_offset_median_ms(two, 2, 80000000), outlier.offset_ms);
     assert_int_equal(clock_offset_median_ms(behind, 2, 0), 0);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(the_truth_lies_within_the_uncertainty_however_lopsided_the_way),
-        cmocka_unit_test(the_surest_sample_is_kept_until_it_ages),
-        cmocka_unit_test(a_clock_that_was_set_shows_at_once),
+        cmocka_unit_test(error_bound_holds_for_asymmetric_delays),
+        cmocka_unit_test(most_accurate_sample_is_kept_until_it_ages),
+        cmocka_unit_test(peer_clock_step_replaces_the_estimate),
         cmocka_unit_test(a_sample_during_which_our_clock_was_set_is_ignored),
-        cmocka_unit_test(the_median_ignores_the_unknown_and_the_liar),
+        cmocka_unit_test(median_ignores_unknown_offsets_and_outliers),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,4 +1,4 @@
-// test_codec.c - unpacking stops at the ceiling, before anybody reads what was unpacked.
+// test_codec.c - tests that protobuf unpacking stops at the memory limit, before the read callback runs.
 #include "proto/codec.h"
 
 #include <setjmp.h>
@@ -6,7 +6,7 @@
 
 #include <cmocka.h>
 
-// Of the generated code, which only proto/ledger.c includes: a list of messages.
+// Descriptor of a repeated message. Declared here because only proto/ledger.c includes the generated header.
 extern const ProtobufCMessageDescriptor katydid__ledger__cursors__descriptor;
 
 static void remember_reading(struct codec *codec, void *out)
@@ -26,7 +26,7 @@ static bool reads_empty_items(size_t count)
         buffer_add(&body, "\x0a\x00", 2);
     int outcome = codec_decode(&type, buffer_view(&body), &arena, &was_read);
     assert_int_equal(outcome, was_read ? 0 : CODEC_MALFORMED);
-    assert_int_equal(arena.used, 0); // what protobuf-c took is not the caller's
+    assert_int_equal(arena.used, 0); // protobuf-c does not allocate from the caller's arena
     buffer_deinit(&body);
     arena_deinit(&arena);
     return was_read;

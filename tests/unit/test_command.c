@@ -1,5 +1,5 @@
-// test_command.c - argv against the command table, words people type for times, and what the table says of
-// itself.
+// test_command.c - tests command line parsing, time and duration input, and the consistency of the command
+// table.
 #include "node/cli/command.h"
 #include "node/cli/command_line.h"
 #include "node/cli/nearest.h"
@@ -25,7 +25,7 @@ struct parsed {
     struct command_line line;
 };
 
-// Splits `text` at blanks and parses it as what follows the program's name.
+// Splits `text` at spaces and parses the words as the program's arguments.
 static void parse(struct parsed *parsed, const char *text)
 {
     char *rest;
@@ -45,7 +45,7 @@ static int status_of(const char *text)
     return parsed.status;
 }
 
-static void global_options_stand_before_or_after_the_command(void **state)
+static void global_options_work_before_or_after_the_command(void **state)
 {
     (void)state;
     static const char *const LINES[] = {"--dir /tmp/x --json next @daily", "next @daily --dir=/tmp/x --json",
@@ -83,14 +83,14 @@ static void mistakes_are_usage_errors(void **state)
         assert_int_equal(status_of(LINES[i]), COMMAND_USAGE);
 }
 
-static void a_beginning_of_an_option_is_not_the_option(void **state)
+static void option_prefix_is_not_accepted(void **state)
 {
     (void)state;
     assert_int_equal(status_of("next @daily --coun 3"), COMMAND_USAGE);
     assert_int_equal(status_of("next @daily --count 3"), 0);
 }
 
-static void help_is_asked_for_anywhere(void **state)
+static void help_option_works_in_any_position(void **state)
 {
     (void)state;
     struct parsed parsed;
@@ -106,7 +106,7 @@ static void help_is_asked_for_anywhere(void **state)
     command_line_deinit(&parsed.line);
 }
 
-static void a_word_behind_two_dashes_is_no_option(void **state)
+static void double_dash_ends_option_parsing(void **state)
 {
     (void)state;
     struct parsed parsed;
@@ -117,7 +117,7 @@ static void a_word_behind_two_dashes_is_no_option(void **state)
     command_line_deinit(&parsed.line);
 }
 
-static void near_words_are_found(void **state)
+static void typos_and_synonyms_get_suggestions(void **state)
 {
     (void)state;
     static const char *const KNOWN[] = {"status", "resume", "runs", "run"};
@@ -126,7 +126,7 @@ static void near_words_are_found(void **state)
     assert_null(nearest_find("xyzzy", KNOWN, 4));
     assert_string_equal(nearest_find("STATUS", KNOWN, 4), "status");
     assert_string_equal(nearest_find("history", KNOWN, 4), "runs");
-    assert_null(nearest_find("delete", KNOWN, 4)); // rm is not among them
+    assert_null(nearest_find("delete", KNOWN, 4)); // the synonym "rm" is not in KNOWN
     assert_int_equal(typo_distance("ab", "ba"), 1);
     assert_int_equal(typo_distance("kitten", "sitting"), 3);
 }
@@ -149,7 +149,8 @@ static void an_alias_is_parsed_as_its_option(void **state)
         command_line_deinit(&parsed.line);
     }
     assert_int_equal(status_of("add a --timeout 1h --time-limit 2h"), COMMAND_USAGE);
-    assert_int_equal(status_of("notify --depends-on 5m"), COMMAND_USAGE); // its --after is a duration
+    // --after of `notify` is a duration and has no alias
+    assert_int_equal(status_of("notify --depends-on 5m"), COMMAND_USAGE);
 }
 
 static void no_two_options_of_a_command_share_a_name(void **state)
@@ -168,7 +169,8 @@ static void no_two_options_of_a_command_share_a_name(void **state)
     }
 }
 
-// Completion hands a shell one line for each word, with its help.
+// Shell completion prints one line per word with its help text, so help must not contain tabs, newlines or
+// backslashes.
 static void the_table_is_fit_for_completion_scripts(void **state)
 {
     (void)state;
@@ -196,7 +198,7 @@ static int64_t typed(const char *text, int64_t now_ms, enum typed_time_direction
 #define DAY_MS  86400000LL
 #define HOUR_MS 3600000LL
 
-static void times_are_typed_as_people_say_them(void **state)
+static void informal_times_are_parsed(void **state)
 {
     (void)state;
     // Thursday 2026-11-26 12:00 UTC
@@ -256,7 +258,7 @@ static void durations_are_short(void **state)
     check_duration(INT64_MIN, "-106751991167d7h");
 }
 
-static void distances_have_one_unit_of_which_there_are_two(void **state)
+static void relative_times_use_largest_unit_with_count_of_two(void **state)
 {
     (void)state;
     static const struct {
@@ -276,14 +278,14 @@ static void distances_have_one_unit_of_which_there_are_two(void **state)
         assert_string_equal(print_relative(DAY_MS + CASES[i].ms, DAY_MS).text, CASES[i].text);
 }
 
-static int64_t said_ms(const char *text)
+static int64_t duration_ms(const char *text)
 {
     uint64_t ms;
     struct trigger_error error;
     return typed_time_parse_duration(text, &ms, &error) ? (int64_t)ms : -1;
 }
 
-static void durations_are_typed_as_people_say_them(void **state)
+static void informal_durations_are_parsed(void **state)
 {
     (void)state;
     static const char *const BAD[] = {
@@ -296,32 +298,32 @@ static void durations_are_typed_as_people_say_them(void **state)
         "5 min 1 hour",
         "5 minutes ago",
         "1 s 1 s 1 s 1 s 1 s 1 s 1 s 1 s 1 s 1 s 1 s 1 s 1 s 1 s 1 s 1 s 1 s 1 s"};
-    assert_int_equal(said_ms("5min"), 300000);
-    assert_int_equal(said_ms("5 minutes"), 300000);
-    assert_int_equal(said_ms("1 hour 30 min"), 90 * 60000);
-    assert_int_equal(said_ms("2 weeks"), 14 * DAY_MS);
-    assert_int_equal(said_ms("1s250ms"), 1250);
+    assert_int_equal(duration_ms("5min"), 300000);
+    assert_int_equal(duration_ms("5 minutes"), 300000);
+    assert_int_equal(duration_ms("1 hour 30 min"), 90 * 60000);
+    assert_int_equal(duration_ms("2 weeks"), 14 * DAY_MS);
+    assert_int_equal(duration_ms("1s250ms"), 1250);
     assert_int_equal(typed("1 hour ago", DAY_MS, TYPED_TIME_FUTURE), DAY_MS - HOUR_MS);
     for (size_t i = 0; i < COUNT_OF(BAD); i++)
-        assert_int_equal(said_ms(BAD[i]), -1);
+        assert_int_equal(duration_ms(BAD[i]), -1);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(global_options_stand_before_or_after_the_command),
+        cmocka_unit_test(global_options_work_before_or_after_the_command),
         cmocka_unit_test(mistakes_are_usage_errors),
-        cmocka_unit_test(a_beginning_of_an_option_is_not_the_option),
-        cmocka_unit_test(help_is_asked_for_anywhere),
-        cmocka_unit_test(a_word_behind_two_dashes_is_no_option),
-        cmocka_unit_test(near_words_are_found),
+        cmocka_unit_test(option_prefix_is_not_accepted),
+        cmocka_unit_test(help_option_works_in_any_position),
+        cmocka_unit_test(double_dash_ends_option_parsing),
+        cmocka_unit_test(typos_and_synonyms_get_suggestions),
         cmocka_unit_test(an_alias_is_parsed_as_its_option),
         cmocka_unit_test(no_two_options_of_a_command_share_a_name),
         cmocka_unit_test(the_table_is_fit_for_completion_scripts),
-        cmocka_unit_test(times_are_typed_as_people_say_them),
+        cmocka_unit_test(informal_times_are_parsed),
         cmocka_unit_test(durations_are_short),
-        cmocka_unit_test(distances_have_one_unit_of_which_there_are_two),
-        cmocka_unit_test(durations_are_typed_as_people_say_them),
+        cmocka_unit_test(relative_times_use_largest_unit_with_count_of_two),
+        cmocka_unit_test(informal_durations_are_parsed),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

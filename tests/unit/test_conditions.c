@@ -1,4 +1,4 @@
-// test_conditions.c - conditions as they are read from people and from the wire.
+// test_conditions.c - tests parsing start conditions from user input and decoding them from definitions.
 #include "proto/definition.h"
 
 #include <setjmp.h>
@@ -6,7 +6,7 @@
 
 #include <cmocka.h>
 
-static bool survives(const struct conditions_item *items, size_t count)
+static bool round_trips(const struct conditions_item *items, size_t count)
 {
     const struct definition sent = {.namespace_name = "main",
                                     .name = "backup",
@@ -16,17 +16,18 @@ static bool survives(const struct conditions_item *items, size_t count)
                                     .user = "ada",
                                     .shell = "true",
                                     .when = {items, count}};
-    struct definition come;
+    struct definition decoded;
     struct buffer body = {0};
     struct arena arena = {0};
     definition_encode(&sent, &body);
-    bool is_read = definition_decode(buffer_view(&body), &arena, &come) == 0 && come.when.count == count;
+    bool is_read =
+        definition_decode(buffer_view(&body), &arena, &decoded) == 0 && decoded.when.count == count;
     arena_deinit(&arena);
     buffer_deinit(&body);
     return is_read;
 }
 
-static void a_definition_with_a_senseless_condition_is_malformed(void **state)
+static void invalid_condition_makes_definition_malformed(void **state)
 {
     (void)state;
     static const struct conditions_item good[] = {
@@ -42,24 +43,24 @@ static void a_definition_with_a_senseless_condition_is_malformed(void **state)
                                                  {CONDITIONS_LINK, 0, "a/b"},
                                                  {CONDITIONS_LINK, 0, "0123456789abcdef"},
                                                  {CONDITIONS_COMMAND, 0, NULL}};
-    assert_true(survives(good, 2));
-    assert_false(survives(good, 3)); // one kind twice
+    assert_true(round_trips(good, 2));
+    assert_false(round_trips(good, 3)); // the same kind appears twice
     for (size_t i = 0; i < COUNT_OF(bad); i++)
-        assert_false(survives(&bad[i], 1));
+        assert_false(round_trips(&bad[i], 1));
 }
 
-static void every_limit_is_read_as_it_is_printed(void **state)
+static void printed_limits_parse_back(void **state)
 {
     (void)state;
     for (uint32_t centi = 1; centi <= 20000; centi++) {
         struct conditions_item item = {.kind = CONDITIONS_TEMPERATURE, .limit_centi = centi};
-        char room[CONDITIONS_NUMBER_ROOM];
-        assert_null(conditions_parse(item.kind, conditions_print(&item, room), &item));
+        char buffer[CONDITIONS_NUMBER_ROOM];
+        assert_null(conditions_parse(item.kind, conditions_print(&item, buffer), &item));
         assert_int_equal(item.limit_centi, centi);
     }
 }
 
-static void what_is_no_limit_is_refused(void **state)
+static void malformed_limits_are_refused(void **state)
 {
     (void)state;
     static const char *const texts[] = {"",      "-1",  "1.",  ".5",  "0.001",
@@ -72,9 +73,9 @@ static void what_is_no_limit_is_refused(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_definition_with_a_senseless_condition_is_malformed),
-        cmocka_unit_test(every_limit_is_read_as_it_is_printed),
-        cmocka_unit_test(what_is_no_limit_is_refused),
+        cmocka_unit_test(invalid_condition_makes_definition_malformed),
+        cmocka_unit_test(printed_limits_parse_back),
+        cmocka_unit_test(malformed_limits_are_refused),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,4 +1,4 @@
-// test_confine.c - a child confines itself; then every forbidden thing fails and everyday work goes on.
+// test_confine.c - checks in a sandboxed child that forbidden operations fail and normal ones work.
 #include "node/io/runner/sandbox/confine.h"
 
 #include <errno.h>
@@ -59,8 +59,8 @@ static int tear_down(void **state)
     return 0;
 }
 
-// Returns the child's exit status as wait gives it. The deed's answer is the exit code.
-static int confined(struct world *world, int (*deed)(struct world *world))
+// Runs `action` in a sandboxed child and returns the wait status. The action's result is the exit code.
+static int confined(struct world *world, int (*action)(struct world *world))
 {
     int status = 0;
     pid_t child = fork();
@@ -69,235 +69,235 @@ static int confined(struct world *world, int (*deed)(struct world *world))
         confine_self(world->directory, &report);
         if (report.confined == MEMBER_CONFINED_NO)
             _exit(99);
-        _exit(deed(world));
+        _exit(action(world));
     }
     assert_int_equal(waitpid(child, &status, 0), child);
     return status;
 }
 
-static void ends_the_process(struct world *world, int (*deed)(struct world *world))
+static void assert_killed(struct world *world, int (*action)(struct world *world))
 {
-    int status = confined(world, deed);
+    int status = confined(world, action);
     assert_true(WIFSIGNALED(status));
     assert_int_equal(WTERMSIG(status), SIGSYS);
 }
 
-static void answers(struct world *world, int (*deed)(struct world *world), int expected)
+static void assert_returns(struct world *world, int (*action)(struct world *world), int expected)
 {
-    int status = confined(world, deed);
+    int status = confined(world, action);
     assert_true(WIFEXITED(status));
     assert_int_equal(WEXITSTATUS(status), expected);
 }
 
-// Each deed returns 0 when it succeeds, else errno.
+// Converts a system call result to 0 or errno, which is what each action returns.
 static int outcome(long result)
 {
     return result < 0 ? errno : 0;
 }
 
-static int deed_exec(struct world *world)
+static int try_exec(struct world *world)
 {
     (void)world;
     char *const argv[] = {NULL};
     return outcome(execve("/bin/true", argv, argv));
 }
 
-static int deed_execveat(struct world *world)
+static int try_execveat(struct world *world)
 {
     char *const argv[] = {NULL};
     return outcome(syscall(SYS_execveat, world->directory, "x", argv, argv, 0));
 }
 
-static int deed_fork(struct world *world)
+static int try_fork(struct world *world)
 {
     (void)world;
     return outcome(syscall(SYS_clone, SIGCHLD, 0, 0, 0, 0));
 }
 
-static int deed_clone3(struct world *world)
+static int try_clone3(struct world *world)
 {
     (void)world;
     return outcome(syscall(SYS_clone3, NULL, 0));
 }
 
-static int deed_ptrace(struct world *world)
+static int try_ptrace(struct world *world)
 {
     return outcome(ptrace(PTRACE_ATTACH, world->parent, NULL, NULL));
 }
 
-static int deed_read_parent(struct world *world)
+static int try_read_parent(struct world *world)
 {
     char byte;
     struct iovec here = {&byte, 1}, there = {world, 1};
     return outcome(process_vm_readv(world->parent, &here, 1, &there, 1, 0));
 }
 
-static int deed_unix_socket(struct world *world)
+static int try_unix_socket(struct world *world)
 {
     (void)world;
     return outcome(socket(AF_UNIX, SOCK_STREAM, 0));
 }
 
-static int deed_socketpair(struct world *world)
+static int try_socketpair(struct world *world)
 {
     int fds[2];
     (void)world;
     return outcome(socketpair(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0, fds));
 }
 
-static int deed_packet_socket(struct world *world)
+static int try_packet_socket(struct world *world)
 {
     (void)world;
     return outcome(socket(AF_PACKET, SOCK_RAW, 0));
 }
 
-static int deed_ask_for_io_uring(struct world *world)
+static int try_ask_for_io_uring(struct world *world)
 {
     struct io_uring_params params = {0};
     (void)world;
     return outcome(syscall(SYS_io_uring_setup, 4, &params));
 }
 
-static int deed_use_io_uring(struct world *world)
+static int try_use_io_uring(struct world *world)
 {
     return outcome(syscall(SYS_io_uring_enter, world->directory, 1, 0, 0, NULL, 0));
 }
 
-static int deed_unshare(struct world *world)
+static int try_unshare(struct world *world)
 {
     (void)world;
     return outcome(unshare(CLONE_NEWUSER));
 }
 
-static int deed_filter(struct world *world)
+static int try_filter(struct world *world)
 {
     (void)world;
     return confine_filter_install() == -ENOSYS;
 }
 
-// On other processors than these there is none yet; members are told (SECURITY.md).
+// Skips the test on architectures without a seccomp filter (see SECURITY.md).
 static void needs_filter(struct world *world)
 {
-    if (confined(world, deed_filter) == 0)
+    if (confined(world, try_filter) == 0)
         return;
     print_message("no system call filter for this processor\n");
     skip();
 }
 
-static void what_an_intruder_wants_ends_the_process(void **state)
+static void dangerous_syscalls_kill_the_process(void **state)
 {
     struct world *world = *state;
     needs_filter(world);
-    ends_the_process(world, deed_exec);
-    ends_the_process(world, deed_execveat);
-    ends_the_process(world, deed_fork);
-    ends_the_process(world, deed_ptrace);
-    ends_the_process(world, deed_read_parent);
-    ends_the_process(world, deed_unix_socket);
-    ends_the_process(world, deed_socketpair);
-    ends_the_process(world, deed_packet_socket);
-    ends_the_process(world, deed_use_io_uring);
-    ends_the_process(world, deed_unshare);
+    assert_killed(world, try_exec);
+    assert_killed(world, try_execveat);
+    assert_killed(world, try_fork);
+    assert_killed(world, try_ptrace);
+    assert_killed(world, try_read_parent);
+    assert_killed(world, try_unix_socket);
+    assert_killed(world, try_socketpair);
+    assert_killed(world, try_packet_socket);
+    assert_killed(world, try_use_io_uring);
+    assert_killed(world, try_unshare);
 }
 
-static int deed_chmod(struct world *world)
+static int try_chmod(struct world *world)
 {
     return outcome(chmod(world->net, 0777));
 }
 
-static int deed_fchmod(struct world *world)
+static int try_fchmod(struct world *world)
 {
     return outcome(fchmod(world->directory, 0777));
 }
 
-static int deed_fchown(struct world *world)
+static int try_fchown(struct world *world)
 {
-    return outcome(fchown(world->directory, geteuid(), getegid())); // which needs no capability
+    return outcome(fchown(world->directory, geteuid(), getegid())); // this would succeed without the filter
 }
 
-static int deed_kill_parent(struct world *world)
+static int try_kill_parent(struct world *world)
 {
     return outcome(kill(world->parent, 0));
 }
 
-static int deed_tgkill_parent(struct world *world)
+static int try_tgkill_parent(struct world *world)
 {
     return outcome(syscall(SYS_tgkill, world->parent, world->parent, 0));
 }
 
-static int deed_tkill_parent(struct world *world)
+static int try_tkill_parent(struct world *world)
 {
     return outcome(syscall(SYS_tkill, world->parent, 0));
 }
 
-static int deed_have_parent_signalled(struct world *world)
+static int try_have_parent_signalled(struct world *world)
 {
     return outcome(fcntl(world->directory, F_SETOWN, world->parent));
 }
 
-static int deed_limit_parent(struct world *world)
+static int try_limit_parent(struct world *world)
 {
     struct rlimit limit = {0, 0};
     return outcome(prlimit(world->parent, RLIMIT_NOFILE, &limit, NULL));
 }
 
-static int deed_type_into_terminal(struct world *world)
+static int try_type_into_terminal(struct world *world)
 {
     (void)world;
     return outcome(ioctl(STDERR_FILENO, TIOCSTI, "x"));
 }
 
-static int deed_executable_memory(struct world *world)
+static int try_executable_memory(struct world *world)
 {
-    // Near some address: without one, musl tells EPERM as ENOMEM.
+    // Pass an address hint, because musl otherwise reports EPERM as ENOMEM.
     void *memory = mmap(world, 4096, PROT_READ | PROT_EXEC, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
     return memory == MAP_FAILED ? errno : 0;
 }
 
-static void what_libraries_may_try_is_refused(void **state)
+static void syscalls_tried_by_libraries_fail_with_errno(void **state)
 {
     struct world *world = *state;
     needs_filter(world);
-    answers(world, deed_chmod, EPERM);
-    answers(world, deed_fchmod, EPERM);
-    answers(world, deed_fchown, EPERM);
-    answers(world, deed_kill_parent, EPERM);
-    answers(world, deed_tgkill_parent, EPERM);
-    answers(world, deed_tkill_parent, EPERM);
-    answers(world, deed_have_parent_signalled, EPERM);
-    answers(world, deed_limit_parent, EPERM);
-    answers(world, deed_type_into_terminal, EPERM);
-    answers(world, deed_executable_memory, EPERM);
-    answers(world, deed_clone3, ENOSYS);
-    answers(world, deed_ask_for_io_uring, ENOSYS);
+    assert_returns(world, try_chmod, EPERM);
+    assert_returns(world, try_fchmod, EPERM);
+    assert_returns(world, try_fchown, EPERM);
+    assert_returns(world, try_kill_parent, EPERM);
+    assert_returns(world, try_tgkill_parent, EPERM);
+    assert_returns(world, try_tkill_parent, EPERM);
+    assert_returns(world, try_have_parent_signalled, EPERM);
+    assert_returns(world, try_limit_parent, EPERM);
+    assert_returns(world, try_type_into_terminal, EPERM);
+    assert_returns(world, try_executable_memory, EPERM);
+    assert_returns(world, try_clone3, ENOSYS);
+    assert_returns(world, try_ask_for_io_uring, ENOSYS);
 }
 
-static int deed_read_passwd(struct world *world)
+static int try_read_passwd(struct world *world)
 {
     (void)world;
     return outcome(open("/etc/passwd", O_RDONLY));
 }
 
-static int deed_write_beside_net(struct world *world)
+static int try_write_beside_net(struct world *world)
 {
     char path[SUPPORT_DIR_ROOM + 16];
     snprintf(path, sizeof path, "%s/pin", world->path);
     return outcome(open(path, O_WRONLY | O_CREAT, 0600));
 }
 
-static int deed_climb_out(struct world *world)
+static int try_climb_out(struct world *world)
 {
     return outcome(openat(world->directory, "../runner-pin", O_RDONLY));
 }
 
-static int deed_truncate_outside(struct world *world)
+static int try_truncate_outside(struct world *world)
 {
     char path[SUPPORT_DIR_ROOM + 16];
     snprintf(path, sizeof path, "%s/runner-pin", world->path);
     return outcome(truncate(path, 0));
 }
 
-static int deed_list_root(struct world *world)
+static int try_list_root(struct world *world)
 {
     (void)world;
     return outcome(open("/", O_RDONLY | O_DIRECTORY));
@@ -311,37 +311,37 @@ static void files_outside_net_are_out_of_reach(void **state)
     int fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0666);
     assert_int_equal(write(fd, "pin", 3), 3);
     close(fd);
-    answers(world, deed_read_passwd, EACCES);
-    answers(world, deed_write_beside_net, EACCES);
-    answers(world, deed_climb_out, EACCES);
-    answers(world, deed_truncate_outside, EACCES);
-    answers(world, deed_list_root, EACCES);
+    assert_returns(world, try_read_passwd, EACCES);
+    assert_returns(world, try_write_beside_net, EACCES);
+    assert_returns(world, try_climb_out, EACCES);
+    assert_returns(world, try_truncate_outside, EACCES);
+    assert_returns(world, try_list_root, EACCES);
 }
 
-static int deed_gain_capabilities(struct world *world)
+static int try_gain_capabilities(struct world *world)
 {
     (void)world;
     return outcome(setresuid(0, 0, 0)) == 0 && chroot("/") == 0;
 }
 
-static int deed_report(struct world *world)
+static int try_report(struct world *world)
 {
     struct confine_report again;
-    confine_self(world->directory, &again); // may be called again: nothing is left to lose
+    confine_self(world->directory, &again); // entering the sandbox twice is harmless
     bool dumpable = prctl(PR_GET_DUMPABLE, 0, 0, 0, 0) != 0;
     bool loose = prctl(PR_GET_NO_NEW_PRIVS, 0, 0, 0, 0) != 1;
     return dumpable + loose;
 }
 
-static void the_process_cannot_be_dumped_or_gain_rights(void **state)
+static void process_cannot_be_dumped_or_gain_privileges(void **state)
 {
     struct world *world = *state;
-    answers(world, deed_report, 0);
-    int status = confined(world, deed_gain_capabilities);
+    assert_returns(world, try_report, 0);
+    int status = confined(world, try_gain_capabilities);
     assert_true(WIFSIGNALED(status) || WEXITSTATUS(status) == 0);
 }
 
-static void this_kernel_gives_everything_or_says_what_is_missing(void **state)
+static void partial_sandbox_reports_missing_protections(void **state)
 {
     struct world *world = *state;
     int channel[2];
@@ -356,10 +356,10 @@ static void this_kernel_gives_everything_or_says_what_is_missing(void **state)
     assert_int_equal(read(channel[0], &report, sizeof report), sizeof report);
     assert_int_equal(waitpid(child, NULL, 0), child);
     close(channel[0]);
-    assert_int_equal(report.confined == MEMBER_CONFINED_FULL, report.lacks[0] == '\0');
+    assert_int_equal(report.confined == MEMBER_CONFINED_FULL, report.missing[0] == '\0');
 }
 
-// A database like the network process's: WAL, many commits, and a checkpoint that empties the log.
+// Uses SQLite as the network process does: WAL mode, commits, and a truncating checkpoint.
 static int use_database(struct world *world)
 {
     sqlite3 *database = NULL;
@@ -418,7 +418,7 @@ static int use_loop(void)
     return uv_loop_close(&loop) != 0 ? 5 : sum == 4 ? 0 : 6;
 }
 
-static int deed_everyday_work(struct world *world)
+static int try_everyday_work(struct world *world)
 {
     uint8_t random[32];
     if (sodium_init() < 0 || fchdir(world->directory) != 0)
@@ -430,10 +430,10 @@ static int deed_everyday_work(struct world *world)
 
 static void libuv_with_threads_and_sqlite_in_wal_mode_still_work(void **state)
 {
-    answers(*state, deed_everyday_work, 0);
+    assert_returns(*state, try_everyday_work, 0);
 }
 
-static int deed_abort(struct world *world)
+static int try_abort(struct world *world)
 {
     (void)world;
     signal(SIGABRT, SIG_DFL);
@@ -442,7 +442,7 @@ static int deed_abort(struct world *world)
 
 static void abort_still_aborts(void **state)
 {
-    int status = confined(*state, deed_abort);
+    int status = confined(*state, try_abort);
     assert_true(WIFSIGNALED(status));
     assert_int_equal(WTERMSIG(status), SIGABRT);
 }
@@ -451,11 +451,11 @@ int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
     const struct CMUnitTest tests[] = {
-        TEST(what_an_intruder_wants_ends_the_process),
-        TEST(what_libraries_may_try_is_refused),
+        TEST(dangerous_syscalls_kill_the_process),
+        TEST(syscalls_tried_by_libraries_fail_with_errno),
         TEST(files_outside_net_are_out_of_reach),
-        TEST(the_process_cannot_be_dumped_or_gain_rights),
-        TEST(this_kernel_gives_everything_or_says_what_is_missing),
+        TEST(process_cannot_be_dumped_or_gain_privileges),
+        TEST(partial_sandbox_reports_missing_protections),
         TEST(libuv_with_threads_and_sqlite_in_wal_mode_still_work),
         TEST(abort_still_aborts),
     };

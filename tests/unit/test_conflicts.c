@@ -1,5 +1,5 @@
-// test_conflicts.c - of edits that did not know of each other one wins, and the others are shown until
-// somebody saw them.
+// test_conflicts.c - concurrent edits of a job: one wins, and the others are listed as conflicts until a
+// later edit resolves them.
 #include "tests/unit/support_table.h"
 
 #include <setjmp.h>
@@ -39,20 +39,22 @@ static void the_loser_of_two_edits_is_kept_as_a_conflict(void **state)
     struct support_record theirs = support_define(&fx, &fx.bob, "backup", 1, 2);
     assert_int_equal(support_table_add(&fx, &mine), 0);
     assert_int_equal(support_table_add(&fx, &theirs), 0);
-    bool mine_wins = memcmp(&mine.id, &theirs.id, sizeof mine.id) > 0; // equal stamps: the higher id
+    // The stamps are equal, so the higher id wins
+    bool mine_wins = memcmp(&mine.id, &theirs.id, sizeof mine.id) > 0;
     const struct record_id *loser = mine_wins ? &theirs.id : &mine.id;
     assert_int_equal(job("backup")->conflict_count, 1);
     const struct table_record *conflict = table_job_next_conflict(job("backup"), NULL);
     assert_true(hash_equal(&conflict->id.hash, &loser->hash));
     assert_null(table_job_next_conflict(job("backup"), conflict));
     assert_int_equal(support_table_take(&fx, support_define(&fx, &fx.bob, "backup", 1, 3)), 0);
-    assert_int_equal(job("backup")->conflict_count, 0); // the next edit settles it
+    assert_int_equal(job("backup")->conflict_count, 0); // the next edit resolves the conflict
     support_record_deinit(&mine);
     support_record_deinit(&theirs);
 }
 
-// Two sides of a cut edited version 1; one of them went on to version 3 without knowing.
-static void who_edits_twice_hides_nobody(void **state)
+// Both sides of a partition edit version 1, and one side goes on to version 3 without seeing the other's
+// edit.
+static void second_edit_does_not_hide_an_unseen_conflict(void **state)
 {
     (void)state;
     struct support_record first = support_define(&fx, &fx.alice, "backup", 1, 1);
@@ -77,7 +79,7 @@ static void who_edits_twice_hides_nobody(void **state)
     support_record_deinit(&settled);
 }
 
-static void a_conflict_that_was_seen_is_settled_by_the_next_edit(void **state)
+static void next_edit_resolves_a_conflict_that_it_saw(void **state)
 {
     (void)state;
     struct support_record mine = support_define(&fx, &fx.alice, "backup", 1, 2);
@@ -105,8 +107,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(the_loser_of_two_edits_is_kept_as_a_conflict, begin, finish),
-        cmocka_unit_test_setup_teardown(who_edits_twice_hides_nobody, begin, finish),
-        cmocka_unit_test_setup_teardown(a_conflict_that_was_seen_is_settled_by_the_next_edit, begin, finish),
+        cmocka_unit_test_setup_teardown(second_edit_does_not_hide_an_unseen_conflict, begin, finish),
+        cmocka_unit_test_setup_teardown(next_edit_resolves_a_conflict_that_it_saw, begin, finish),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,4 +1,5 @@
-// test_control.c - requests and replies of the control socket survive the wire, and nothing else gets in.
+// test_control.c - tests that control socket requests and replies round-trip, and that malformed ones are
+// rejected.
 #include "proto/control.h"
 
 #include <setjmp.h>
@@ -119,7 +120,7 @@ static void unknown_kinds_are_refused(void **state)
     buffer_deinit(&wire);
 }
 
-static void a_status_reply_survives(void **state)
+static void a_status_reply_round_trips(void **state)
 {
     (void)state;
     struct arena arena = {0};
@@ -180,7 +181,7 @@ static void a_member_reply_keeps_labels(void **state)
     arena_deinit(&arena);
 }
 
-static void a_job_reply_keeps_envelopes_whole(void **state)
+static void a_job_reply_keeps_envelopes_intact(void **state)
 {
     (void)state;
     struct arena arena = {0};
@@ -212,7 +213,7 @@ static void a_job_reply_keeps_envelopes_whole(void **state)
     arena_deinit(&arena);
 }
 
-static void a_run_reply_tells_absent_ids_from_zero_ids(void **state)
+static void run_reply_distinguishes_absent_and_zero_ids(void **state)
 {
     (void)state;
     struct arena arena = {0};
@@ -263,7 +264,7 @@ static void log_data_may_be_any_bytes(void **state)
     arena_deinit(&arena);
 }
 
-static void the_small_replies_survive(void **state)
+static void the_small_replies_round_trip(void **state)
 {
     (void)state;
     struct arena arena = {0};
@@ -338,12 +339,12 @@ int main(void)
         cmocka_unit_test(absent_texts_come_back_empty_and_never_null),
         cmocka_unit_test(a_job_name_without_namespace_is_refused),
         cmocka_unit_test(unknown_kinds_are_refused),
-        cmocka_unit_test(a_status_reply_survives),
+        cmocka_unit_test(a_status_reply_round_trips),
         cmocka_unit_test(a_member_reply_keeps_labels),
-        cmocka_unit_test(a_job_reply_keeps_envelopes_whole),
-        cmocka_unit_test(a_run_reply_tells_absent_ids_from_zero_ids),
+        cmocka_unit_test(a_job_reply_keeps_envelopes_intact),
+        cmocka_unit_test(run_reply_distinguishes_absent_and_zero_ids),
         cmocka_unit_test(log_data_may_be_any_bytes),
-        cmocka_unit_test(the_small_replies_survive),
+        cmocka_unit_test(the_small_replies_round_trip),
         cmocka_unit_test(only_the_last_reply_may_be_empty),
         cmocka_unit_test(a_text_that_is_too_long_is_refused),
         cmocka_unit_test(too_many_records_are_refused),

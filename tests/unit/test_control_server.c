@@ -20,16 +20,16 @@
 static struct support_feed feed;
 static struct control_server server;
 static char directory[SUPPORT_DIR_ROOM];
-static struct sockaddr_un place;
+static struct sockaddr_un address;
 
-static int listen_there(void)
+static int open_listener(void)
 {
     int listener = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    place = (struct sockaddr_un){.sun_family = AF_UNIX};
-    snprintf(place.sun_path, sizeof place.sun_path, "%.90s/control", directory);
-    if (bind(listener, (struct sockaddr *)&place, sizeof place) || listen(listener, 64))
+    address = (struct sockaddr_un){.sun_family = AF_UNIX};
+    snprintf(address.sun_path, sizeof address.sun_path, "%.90s/control", directory);
+    if (bind(listener, (struct sockaddr *)&address, sizeof address) || listen(listener, 64))
         abort();
-    chmod(place.sun_path, 0666);
+    chmod(address.sun_path, 0666);
     return listener;
 }
 
@@ -38,7 +38,7 @@ static int set_up(void **state)
     (void)state;
     support_dir_make(directory);
     support_feed_init(&feed);
-    assert_int_equal(control_server_open(&server, &feed.loop, &feed.feed, listen_there(), getuid()), 0);
+    assert_int_equal(control_server_open(&server, &feed.loop, &feed.feed, open_listener(), getuid()), 0);
     control_server_start(&server);
     return 0;
 }
@@ -52,10 +52,10 @@ static int tear_down(void **state)
     return 0;
 }
 
-static int join_in(void)
+static int connect_client(void)
 {
     int client = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-    assert_int_equal(connect(client, (struct sockaddr *)&place, sizeof place), 0);
+    assert_int_equal(connect(client, (struct sockaddr *)&address, sizeof address), 0);
     return client;
 }
 
@@ -69,7 +69,7 @@ static void frame_of(const char *job, struct buffer *out)
     buffer_deinit(&message);
 }
 
-static void ask(int client, const char *job)
+static void send_request(int client, const char *job)
 {
     struct buffer frame = {0};
     frame_of(job, &frame);
@@ -99,22 +99,22 @@ static bool is_closed(int client)
 static void wait_until_closed(int client)
 {
     for (int turn = 0; turn < 1000 && !is_closed(client); turn++)
-        support_feed_turn(&feed);
+        support_feed_poll(&feed);
     assert_true(is_closed(client));
 }
 
-static void a_request_is_told_and_its_replies_arrive_in_order(void **state)
+static void request_is_delivered_and_replies_arrive_in_order(void **state)
 {
     (void)state;
     uint8_t memory[4096];
-    int client = join_in();
-    ask(client, "main/a");
+    int client = connect_client();
+    send_request(client, "main/a");
     support_feed_run(&feed, EVENT_CONTROL, 1);
     assert_memory_equal(feed.data[0].data, "main/a", 6);
     uint64_t id = feed.events[0].is.control.client;
     reply(id, "one", false);
     reply(id, "two", true);
-    support_feed_turn(&feed);
+    support_feed_poll(&feed);
     ssize_t size = read(client, memory, sizeof memory);
     struct reader reader = reader_of(bytes_of(memory, (size_t)size));
     for (int i = 0; i < 2; i++) {
@@ -131,15 +131,15 @@ static void a_request_is_told_and_its_replies_arrive_in_order(void **state)
     close(client);
 }
 
-static void a_request_that_comes_in_crumbs_is_put_together(void **state)
+static void fragmented_request_is_reassembled(void **state)
 {
     (void)state;
-    int client = join_in();
+    int client = connect_client();
     struct buffer frame = {0};
     frame_of("main/crumbs", &frame);
     for (size_t i = 0; i < frame.size; i++) {
         assert_int_equal(write(client, frame.data + i, 1), 1);
-        support_feed_turn(&feed);
+        support_feed_poll(&feed);
     }
     support_feed_run(&feed, EVENT_CONTROL, 1);
     assert_memory_equal(feed.data[0].data, "main/crumbs", 11);
@@ -150,16 +150,16 @@ static void a_request_that_comes_in_crumbs_is_put_together(void **state)
 static void the_next_request_waits_for_the_last_reply(void **state)
 {
     (void)state;
-    int client = join_in();
-    ask(client, "main/a");
-    ask(client, "main/b");
-    ask(client, "main/c");
+    int client = connect_client();
+    send_request(client, "main/a");
+    send_request(client, "main/b");
+    send_request(client, "main/c");
     support_feed_run(&feed, EVENT_CONTROL, 1);
     for (int turn = 0; turn < 5; turn++)
-        support_feed_turn(&feed);
+        support_feed_poll(&feed);
     assert_int_equal(support_feed_count(&feed, EVENT_CONTROL), 1);
     reply(feed.events[0].is.control.client, "", false);
-    support_feed_turn(&feed);
+    support_feed_poll(&feed);
     assert_int_equal(support_feed_count(&feed, EVENT_CONTROL), 1);
     reply(feed.events[0].is.control.client, "", true);
     support_feed_run(&feed, EVENT_CONTROL, 2);
@@ -169,11 +169,11 @@ static void the_next_request_waits_for_the_last_reply(void **state)
     close(client);
 }
 
-static void a_client_that_goes_amid_its_request_is_told(void **state)
+static void disconnect_during_request_is_reported(void **state)
 {
     (void)state;
-    int client = join_in();
-    ask(client, "main/a");
+    int client = connect_client();
+    send_request(client, "main/a");
     support_feed_run(&feed, EVENT_CONTROL, 1);
     close(client);
     support_feed_run(&feed, EVENT_CONTROL_GONE, 1);
@@ -181,22 +181,22 @@ static void a_client_that_goes_amid_its_request_is_told(void **state)
     reply(feed.events[0].is.control.client, "to nobody", true);
 }
 
-static void one_that_never_asked_goes_without_a_word(void **state)
+static void disconnect_without_request_is_not_reported(void **state)
 {
     (void)state;
-    int client = join_in();
-    support_feed_turn(&feed);
+    int client = connect_client();
+    support_feed_poll(&feed);
     close(client);
     for (int turn = 0; turn < 5; turn++)
-        support_feed_turn(&feed);
+        support_feed_poll(&feed);
     assert_int_equal(feed.count, 0);
     assert_int_equal(server.client_count, 0);
 }
 
-static void noise_and_frames_of_four_gigabytes_are_cut_off(void **state)
+static void malformed_or_oversized_frame_disconnects(void **state)
 {
     (void)state;
-    int huge = join_in(), noise = join_in();
+    int huge = connect_client(), noise = connect_client();
     assert_int_equal(write(huge, "\xff\xff\xff\xff", 4), 4);
     assert_int_equal(write(noise, "\x08\x00\x00\x00garbage!", 12), 12);
     wait_until_closed(huge);
@@ -206,18 +206,18 @@ static void noise_and_frames_of_four_gigabytes_are_cut_off(void **state)
     close(noise);
 }
 
-static void a_client_that_sends_on_and_on_amid_its_request_is_not_read(void **state)
+static void input_during_a_request_is_bounded(void **state)
 {
     (void)state;
     static char block[65536];
-    int client = join_in();
+    int client = connect_client();
     size_t total = 0;
-    ask(client, "main/a");
+    send_request(client, "main/a");
     support_feed_run(&feed, EVENT_CONTROL, 1);
     for (int turn = 0; turn < 2000; turn++) {
         ssize_t size = write(client, block, sizeof block);
         total += size > 0 ? (size_t)size : 0;
-        support_feed_turn(&feed);
+        support_feed_poll(&feed);
     }
     assert_true(total < 2 * 1024 * 1024);
     close(client);
@@ -233,14 +233,14 @@ static size_t read_all(int client)
     return total;
 }
 
-static void who_reads_slowly_is_waited_for_and_loses_nothing(void **state)
+static void slow_reader_gets_backpressure_without_loss(void **state)
 {
     (void)state;
     enum { PIECE = 3000, PIECES = 4 };
     char *text = base_alloc(LIMIT_TEXT_SIZE_MAX + 1, 1);
     memset(text, 'x', LIMIT_TEXT_SIZE_MAX);
-    int client = join_in();
-    ask(client, "main/a");
+    int client = connect_client();
+    send_request(client, "main/a");
     support_feed_run(&feed, EVENT_CONTROL, 1);
     uint64_t id = feed.events[0].is.control.client;
     size_t total = 0;
@@ -248,15 +248,15 @@ static void who_reads_slowly_is_waited_for_and_loses_nothing(void **state)
         for (size_t i = 0; i < PIECE; i++)
             reply(id, text, false);
         for (int turn = 0; turn < 20; turn++)
-            support_feed_turn(&feed);
+            support_feed_poll(&feed);
         assert_int_equal(support_feed_count(&feed, EVENT_CONTROL_DRAINED), piece - 1);
         while (support_feed_count(&feed, EVENT_CONTROL_DRAINED) < piece) {
             total += read_all(client);
-            support_feed_turn(&feed);
+            support_feed_poll(&feed);
         }
     }
     reply(id, "", true);
-    support_feed_turn(&feed);
+    support_feed_poll(&feed);
     total += read_all(client);
     assert_true(total > (size_t)PIECES * PIECE * LIMIT_TEXT_SIZE_MAX);
     assert_int_equal(server.client_count, 1);
@@ -264,13 +264,13 @@ static void who_reads_slowly_is_waited_for_and_loses_nothing(void **state)
     close(client);
 }
 
-static void who_does_not_read_its_answer_is_dropped(void **state)
+static void client_that_never_reads_is_dropped(void **state)
 {
     (void)state;
     char *text = base_alloc(LIMIT_TEXT_SIZE_MAX + 1, 1);
     memset(text, 'x', LIMIT_TEXT_SIZE_MAX);
-    int client = join_in();
-    ask(client, "main/a");
+    int client = connect_client();
+    send_request(client, "main/a");
     support_feed_run(&feed, EVENT_CONTROL, 1);
     uint64_t id = feed.events[0].is.control.client;
     server.queue_size_max = 4 * 1024 * 1024;
@@ -282,13 +282,13 @@ static void who_does_not_read_its_answer_is_dropped(void **state)
     close(client);
 }
 
-// Events have no end, and a member can make them up.
-static void who_watches_and_does_not_read_is_dropped_early(void **state)
+// Event streams are endless, and any node can generate events, so their queue limit is lower.
+static void stalled_subscriber_is_dropped_early(void **state)
 {
     (void)state;
     char text[LIMIT_TEXT_SIZE_MAX] = "";
     struct buffer frame = {0};
-    int client = join_in();
+    int client = connect_client();
     buffer_add_u32(&frame, 0);
     control_request_encode(&(struct control_request){.kind = CONTROL_WATCH}, &frame);
     bytes_store(frame.size - 4, frame.data, 4);
@@ -298,32 +298,32 @@ static void who_watches_and_does_not_read_is_dropped_early(void **state)
     memset(text, 'x', sizeof text - 1);
     for (size_t sent = 0; sent < 8 * 1024 * 1024; sent += sizeof text)
         reply(feed.events[0].is.control.client, text, false);
-    support_feed_turn(&feed);
+    support_feed_poll(&feed);
     assert_int_equal(server.client_count, 0);
     close(client);
 }
 
-static void too_many_clients_are_turned_away_and_the_others_served(void **state)
+static void clients_over_the_limit_are_refused(void **state)
 {
     (void)state;
     int clients[LIMIT_CONTROL_CLIENT_COUNT_MAX + 1];
     for (size_t i = 0; i < COUNT_OF(clients); i++) {
-        clients[i] = join_in();
-        support_feed_turn(&feed);
+        clients[i] = connect_client();
+        support_feed_poll(&feed);
     }
     wait_until_closed(clients[LIMIT_CONTROL_CLIENT_COUNT_MAX]);
-    ask(clients[0], "main/a");
+    send_request(clients[0], "main/a");
     support_feed_run(&feed, EVENT_CONTROL, 1);
     for (size_t i = 0; i < COUNT_OF(clients); i++)
         close(clients[i]);
 }
 
-// As another user, where this one may become one.
-static void a_stranger_is_turned_away(void **state)
+// Connects as another user, which requires root.
+static void other_user_is_refused(void **state)
 {
     (void)state;
     if (getuid() != 0) {
-        print_message("only root can play a stranger\n");
+        print_message("switching to another user requires root\n");
         skip();
     }
     pid_t child = fork();
@@ -332,13 +332,13 @@ static void a_stranger_is_turned_away(void **state)
         if (setgid(65534) || setuid(65534))
             _exit(2);
         int client = socket(AF_UNIX, SOCK_STREAM, 0);
-        if (connect(client, (struct sockaddr *)&place, sizeof place))
+        if (connect(client, (struct sockaddr *)&address, sizeof address))
             _exit(3);
         _exit(read(client, &byte, 1) == 0 ? 0 : 4);
     }
     int status;
     while (waitpid(child, &status, WNOHANG) == 0)
-        support_feed_turn(&feed);
+        support_feed_poll(&feed);
     assert_true(WIFEXITED(status));
     assert_int_equal(WEXITSTATUS(status), 0);
     assert_int_equal(server.refused, 1);
@@ -348,18 +348,18 @@ int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
     const struct CMUnitTest tests[] = {
-        TEST(a_request_is_told_and_its_replies_arrive_in_order),
-        TEST(a_request_that_comes_in_crumbs_is_put_together),
+        TEST(request_is_delivered_and_replies_arrive_in_order),
+        TEST(fragmented_request_is_reassembled),
         TEST(the_next_request_waits_for_the_last_reply),
-        TEST(a_client_that_goes_amid_its_request_is_told),
-        TEST(one_that_never_asked_goes_without_a_word),
-        TEST(noise_and_frames_of_four_gigabytes_are_cut_off),
-        TEST(a_client_that_sends_on_and_on_amid_its_request_is_not_read),
-        TEST(who_reads_slowly_is_waited_for_and_loses_nothing),
-        TEST(who_does_not_read_its_answer_is_dropped),
-        TEST(who_watches_and_does_not_read_is_dropped_early),
-        TEST(too_many_clients_are_turned_away_and_the_others_served),
-        TEST(a_stranger_is_turned_away),
+        TEST(disconnect_during_request_is_reported),
+        TEST(disconnect_without_request_is_not_reported),
+        TEST(malformed_or_oversized_frame_disconnects),
+        TEST(input_during_a_request_is_bounded),
+        TEST(slow_reader_gets_backpressure_without_loss),
+        TEST(client_that_never_reads_is_dropped),
+        TEST(stalled_subscriber_is_dropped_early),
+        TEST(clients_over_the_limit_are_refused),
+        TEST(other_user_is_refused),
     };
     signal(SIGPIPE, SIG_IGN);
     return cmocka_run_group_tests(tests, NULL, NULL);

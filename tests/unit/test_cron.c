@@ -1,4 +1,4 @@
-// test_cron.c - what cron expressions mean, when they are due across clock changes, and what is refused.
+// test_cron.c - tests cron expressions: their meaning, due times across DST changes, and parse errors.
 #include "node/core/calendar/calendar.h"
 #include "node/core/calendar/cron.h"
 #include "node/core/calendar/trigger_error.h"
@@ -43,7 +43,8 @@ static void text_of(int64_t ms, char *out, size_t size)
                    second / 60 % 60, second % 60);
 }
 
-// The due times after `from` (UTC), as "UTC, UTC, ..." texts; each also has to be due by itself.
+// Asserts that the due times after `from` match the NULL-terminated list `expected`, and that cron_is_due()
+// and cron_count() agree. All times are UTC.
 static void assert_due(const char *expression, const struct zone *zone, struct trigger_rules rules,
                        const char *from, const char *const *expected)
 {
@@ -137,7 +138,7 @@ static void the_syntax_of_other_crons_is_accepted(void **state)
             fail_msg("'%s' does not mean the same as '%s'", pairs[i][0], pairs[i][1]);
 }
 
-static void a_plus_makes_both_day_fields_count(void **state)
+static void plus_requires_both_day_fields_to_match(void **state)
 {
     (void)state;
     DUE_UTC("0 0 13 * +FRI", "2026-01-01 00:00:00", "2026-02-13 00:00:00", "2026-03-13 00:00:00",
@@ -162,7 +163,7 @@ static void the_year_2100_has_no_leap_day(void **state)
 {
     (void)state;
     DUE_UTC("0 0 29 2 *", "2092-03-01 00:00:00", "2096-02-29 00:00:00", "2104-02-29 00:00:00");
-    // 29 February and a Sunday: forty years can lie between two.
+    // Up to forty years can pass between two leap days that fall on a Sunday.
     DUE_UTC("0 0 29 2 */7", "2027-01-01 00:00:00", "2032-02-29 00:00:00", "2060-02-29 00:00:00",
             "2088-02-29 00:00:00", "2128-02-29 00:00:00");
 }
@@ -177,7 +178,7 @@ static void two_restricted_day_fields_are_either_or(void **state)
             "2028-02-28 00:00:00", "2028-02-29 00:00:00");
 }
 
-static void a_star_in_a_day_field_makes_both_count(void **state)
+static void star_requires_both_day_fields_to_match(void **state)
 {
     (void)state;
     DUE_UTC("0 0 */2 * FRI", "2026-08-01 00:00:00", "2026-08-07 00:00:00", "2026-08-21 00:00:00",
@@ -196,7 +197,8 @@ static void a_due_time_in_the_gap_runs_right_after_it_or_not(void **state)
     DUE("30 2 * * *", berlin, defaults, "2027-03-26 12:00:00", "2027-03-27 01:30:00", "2027-03-28 01:00:00",
         "2027-03-29 00:30:00");
     DUE("30 2 * * *", berlin, skip, "2027-03-26 12:00:00", "2027-03-27 01:30:00", "2027-03-29 00:30:00");
-    // Many due times in one gap: once. One that meets a due time of its own: once.
+    // Several due times in one gap run once. A shifted due time that coincides with a regular one also runs
+    // once.
     DUE("*/10 2 * * *", berlin, defaults, "2027-03-27 01:45:00", "2027-03-27 01:50:00", "2027-03-28 01:00:00",
         "2027-03-29 00:00:00");
     DUE("0 2,3 * * *", berlin, defaults, "2027-03-28 00:00:00", "2027-03-28 01:00:00", "2027-03-29 00:00:00");
@@ -215,13 +217,14 @@ static void a_due_time_in_the_overlap_runs_once_or_twice(void **state)
     DUE("*/30 2 * * *", berlin, defaults, "2027-10-30 12:00:00", "2027-10-31 00:00:00", "2027-10-31 00:30:00",
         "2027-11-01 01:00:00");
     DUE("0 3 * * *", berlin, twice, "2027-10-30 12:00:00", "2027-10-31 02:00:00");
-    // Asked in the middle of the second pass, what was shown before stays done.
+    // A search that starts inside the repeated hour does not return a time from the first pass again, unless
+    // `twice` is set.
     DUE("45 2 * * *", berlin, defaults, "2027-10-31 01:10:00", "2027-11-01 01:45:00");
     DUE("45 2 * * *", berlin, twice, "2027-10-31 01:10:00", "2027-10-31 01:45:00");
     zone_free(berlin);
 }
 
-static void a_starred_hour_follows_the_clock_through_both(void **state)
+static void wildcard_hour_follows_real_time_across_dst(void **state)
 {
     (void)state;
     struct zone *berlin = support_zone("Europe/Berlin");
@@ -237,7 +240,7 @@ static void a_starred_hour_follows_the_clock_through_both(void **state)
     zone_free(berlin);
 }
 
-static void other_zones_jump_in_their_own_ways(void **state)
+static void unusual_zone_transitions_are_handled(void **state)
 {
     (void)state;
     struct zone *york =
@@ -251,11 +254,12 @@ static void other_zones_jump_in_their_own_ways(void **state)
     DUE("45 1 * * *", howe, defaults, "2027-04-03 00:00:00", "2027-04-03 14:45:00", "2027-04-04 15:15:00");
     DUE("45 1 * * *", howe, twice, "2027-04-03 00:00:00", "2027-04-03 14:45:00", "2027-04-03 15:15:00");
     zone_free(howe);
-    struct zone *dublin = support_zone("Europe/Dublin"); // after the table, with its DST in winter
+    // Beyond the transition table, in a zone with negative DST
+    struct zone *dublin = support_zone("Europe/Dublin");
     DUE("30 1 * * *", dublin, defaults, "2045-03-26 00:00:00", "2045-03-26 01:00:00", "2045-03-27 00:30:00");
     DUE("30 1 * * *", dublin, defaults, "2045-10-28 12:00:00", "2045-10-29 00:30:00", "2045-10-30 01:30:00");
     zone_free(dublin);
-    struct zone *apia = support_zone("Pacific/Apia"); // a whole day left out: 30 December 2011
+    struct zone *apia = support_zone("Pacific/Apia"); // Samoa skipped all of 30 December 2011
     DUE("0 12 * * *", apia, defaults, "2011-12-29 12:00:00", "2011-12-29 22:00:00", "2011-12-30 10:00:00",
         "2011-12-30 22:00:00");
     DUE("0 12 * * *", apia, skip, "2011-12-29 12:00:00", "2011-12-29 22:00:00", "2011-12-30 22:00:00");
@@ -284,22 +288,22 @@ static void assert_refused(const struct refusal *refusal)
 static const struct refusal refusals[] = {
     {"", 1, "too few fields"},
     {"   ", 4, "too few fields"},
-    {"* * * *", 8, "allowed are 5 (minute"},
+    {"* * * *", 8, "expected 5 (minute"},
     {"* * * * * * * *", 15, "too many fields"},
-    {"0 0 0 * * * 2027", 13, "year: '2027' is not *; a job is held to some years by --not-before"},
+    {"0 0 0 * * * 2027", 13, "year: '2027' is not *; to limit the years, use --not-before"},
     {"0 0 0 * * * */2", 13, "year: '*/2'"},
     {"0~60 * * * *", 3, "'60' is out of range"},
-    {"1~2~3 * * * *", 4, "'~' has no meaning here"},
-    {"0~29/31 * * * *", 6, "a step of '31' is out of range; allowed are 1-30"},
-    {"0 0 +13 * FRI", 5, "'+' has no meaning here"},
-    {"0 0 13 * MON,+FRI", 14, "'+' has no meaning here"},
+    {"1~2~3 * * * *", 4, "'~' is not valid here"},
+    {"0~29/31 * * * *", 6, "a step of '31' is out of range; expected 1-30"},
+    {"0 0 +13 * FRI", 5, "'+' is not valid here"},
+    {"0 0 13 * MON,+FRI", 14, "'+' is not valid here"},
     {"0 0 13 * +", 11, "a value is missing"},
-    {"0 0 1-7 * +FRI#2", 5, "no month it names has a day that fits both day fields"},
-    {"@every_hour", 1, "'@every_hour' is not known"},
-    {"60 * * * *", 1, "minute: '60' is out of range; allowed are 0-59"},
+    {"0 0 1-7 * +FRI#2", 5, "no day in the given months matches both day fields"},
+    {"@every_hour", 1, "'@every_hour' is unknown"},
+    {"60 * * * *", 1, "minute: '60' is out of range; expected 0-59"},
     {"* 24 * * *", 3, "hour: '24'"},
     {"* * 0 * *", 5, "day of month: '0'"},
-    {"* * 32 * *", 5, "allowed are 1-31"},
+    {"* * 32 * *", 5, "expected 1-31"},
     {"* * * 13 *", 7, "month: '13'"},
     {"* * * * 8", 9, "day of week: '8'"},
     {"60 * * * * *", 1, "second: '60'"},
@@ -309,87 +313,88 @@ static const struct refusal refusals[] = {
     {"1, * * * *", 3, "a value is missing"},
     {"1- * * * *", 3, "a value is missing"},
     {"-1 * * * *", 1, "a value is missing"},
-    {"*/ * * * *", 3, "a step is missing; allowed are 1-60"},
+    {"*/ * * * *", 3, "a step is missing; expected 1-60"},
     {"1-2-3 * * * *", 4, "a value is missing"},
-    {"*/0 * * * *", 3, "a step of '0' is out of range; allowed are 1-60"},
+    {"*/0 * * * *", 3, "a step of '0' is out of range; expected 1-60"},
     {"*/90 * * * *", 3, "a step of '90'"},
     {"*/5/5 * * * *", 4, "a value is missing"},
-    {"*5 * * * *", 2, "'5' has no meaning here"},
-    {"5* * * * *", 2, "'*' has no meaning here"},
-    {"? * * * *", 1, "'?' has no meaning here"},
-    {"* * * FOO *", 7, "'FOO' is not one of the names; allowed are 1-12, JAN-DEC"},
-    {"* * * * MONDAYS", 9, "'MONDAYS' is not one of the names"},
+    {"*5 * * * *", 2, "'5' is not valid here"},
+    {"5* * * * *", 2, "'*' is not valid here"},
+    {"? * * * *", 1, "'?' is not valid here"},
+    {"* * * FOO *", 7, "'FOO' is not a valid name; expected 1-12, JAN-DEC"},
+    {"* * * * MONDAYS", 9, "'MONDAYS' is not a valid name"},
     {"* * * JAN-BAR *", 11, "'BAR'"},
     {"MON * * * *", 1, "'MON' is not a number"},
-    {"* * L-31 * *", 7, "a number of days before the last of '31' is out of range; allowed are 1-30"},
-    {"* * L-0 * *", 7, "allowed are 1-30"},
+    {"* * L-31 * *", 7, "a number of days before the last of '31' is out of range; expected 1-30"},
+    {"* * L-0 * *", 7, "expected 1-30"},
     {"* * L- * *", 7, "a number of days before the last is missing"},
     {"* * L/2 * *", 6, "'/' cannot follow L, W or #"},
-    {"* * 15W-20 * *", 8, "'-' cannot follow L, W or #, which stand alone"},
-    {"* * 10-15W * *", 10, "'W' has no meaning here"},
-    {"* * W * *", 5, "'W' has no meaning here; allowed are 1-31, ranges, lists, steps, *, ?, H, L, L-3, 15W"},
-    {"* * 20-L * *", 8, "'L' has no meaning here"},
+    {"* * 15W-20 * *", 8, "'-' cannot follow L, W or #, which take no range or step"},
+    {"* * 10-15W * *", 10, "'W' is not valid here"},
+    {"* * W * *", 5, "'W' is not valid here; expected 1-31, ranges, lists, steps, *, ?, H, L, L-3, 15W"},
+    {"* * 20-L * *", 8, "'L' is not valid here"},
     {"* * 32W * *", 5, "'32' is out of range"},
-    {"* * LL * *", 6, "'L' has no meaning here"},
-    {"* * 15L * *", 7, "'L' has no meaning here"},
-    {"* * * L *", 7, "month: 'L' has no meaning here"},
+    {"* * LL * *", 6, "'L' is not valid here"},
+    {"* * 15L * *", 7, "'L' is not valid here"},
+    {"* * * L *", 7, "month: 'L' is not valid here"},
     {"* * * * L", 9, "'L' needs a weekday before it, as in 5L or FRIL"},
     {"* * * * L5", 9, "'L' needs a weekday before it"},
     {"* * * * 8L", 9, "'8' is out of range"},
-    {"* * * * MON-FRIL", 16, "'L' has no meaning here"},
-    {"* * * * MON#6", 13, "a count in the month of '6' is out of range; allowed are 1-5"},
-    {"0 0 * 2 MON#6", 13, "allowed are 1-5"},
-    {"* * * * MON#0", 13, "allowed are 1-5"},
-    {"* * * * MON#", 13, "a count in the month is missing"},
+    {"* * * * MON-FRIL", 16, "'L' is not valid here"},
+    {"* * * * MON#6", 13, "a week number of '6' is out of range; expected 1-5"},
+    {"0 0 * 2 MON#6", 13, "expected 1-5"},
+    {"* * * * MON#0", 13, "expected 1-5"},
+    {"* * * * MON#", 13, "a week number is missing"},
     {"* * * * #2", 9, "a value is missing"},
     {"* * * * MON-WED#2", 16, "a value is missing"},
     {"* * * * MON#2-3", 14, "cannot follow"},
-    {"* * * * 5#3W", 12, "'W' has no meaning here"},
-    {"H5 * * * *", 2, "'5' has no meaning here"},
-    {"HH * * * *", 1, "'H' has no meaning here"},
-    {"H-5 * * * *", 1, "'H-' is not understood; a range is written H(1-5)"},
+    {"* * * * 5#3W", 12, "'W' is not valid here"},
+    {"H5 * * * *", 2, "'5' is not valid here"},
+    {"HH * * * *", 1, "'H' is not valid here"},
+    {"H-5 * * * *", 1, "'H-' is not valid; write a range as H(1-5)"},
     {"H() * * * *", 3, "a value is missing"},
-    {"H(5) * * * *", 4, "a range belongs into the brackets, as in H(0-59)"},
+    {"H(5) * * * *", 4, "expected a range in the parentheses, as in H(0-59)"},
     {"H(5-70) * * * *", 5, "'70' is out of range"},
-    {"H(5-7 * * * *", 6, "a ) is missing"},
-    {"H(0-29)/31 * * * *", 9, "a step of '31' is out of range; allowed are 1-30"},
-    {"H/0 * * * *", 3, "allowed are 1-60"},
+    {"H(5-7 * * * *", 6, "missing ')'"},
+    {"H(0-29)/31 * * * *", 9, "a step of '31' is out of range; expected 1-30"},
+    {"H/0 * * * *", 3, "expected 1-60"},
     {"H/ * * * *", 3, "a step is missing"},
     {"* * H(1-40) * *", 9, "'40' is out of range"},
-    {"@every 5m", 1, "a trigger of another kind (every)"},
-    {"@reboot", 1, "a trigger of another kind (boot)"},
-    {"@fortnightly", 1, "'@fortnightly' is not known; allowed are @yearly"},
-    {"@", 1, "is not known"},
-    {"@daily 5", 1, "is not known"},
+    {"@every 5m", 1, "a separate kind of trigger (every)"},
+    {"@reboot", 1, "a separate kind of trigger (boot)"},
+    {"@fortnightly", 1, "'@fortnightly' is unknown; expected @yearly"},
+    {"@", 1, "is unknown"},
+    {"@daily 5", 1, "is unknown"},
     {"CRON_TZ=UTC 0 0 * * *", 1, "--zone"},
     {"TZ=Asia/Tokyo 0 0 * * *", 1, "--zone"},
-    {"* * * * *\n*", 10, "'\\x0a' has no meaning here"},
+    {"* * * * *\n*", 10, "'\\x0a' is not valid here"},
     {"\x1b[31m * * * *", 1, "minute: '\\x1b'"},
-    {"* * * * \xff", 9, "'\\xff' has no meaning here"},
-    {"* * * * \xc2\x9b", 9, "'\\xc2\\x9b' has no meaning here"},
-    {"* * * * \xc3", 9, "'\\xc3' has no meaning here"},
+    {"* * * * \xff", 9, "'\\xff' is not valid here"},
+    {"* * * * \xc2\x9b", 9, "'\\xc2\\x9b' is not valid here"},
+    {"* * * * \xc3", 9, "'\\xc3' is not valid here"},
     {"@\xc3\xbc\xc3\xbc\xc3\xbc\xc3\xbc\xc3\xbc\xc3\xbc\xc3\xbc\xc3\xbc\xc3\xbc\xc3\xbc", 1,
-     "'@\xc3\xbc\xc3\xbc\xc3\xbc\xc3\xbc\xc3\xbc\xc3\xbc\xc3\xbc\xc3\xbc\xc3\xbc' is not known"},
+     "'@\xc3\xbc\xc3\xbc\xc3\xbc\xc3\xbc\xc3\xbc\xc3\xbc\xc3\xbc\xc3\xbc\xc3\xbc' is unknown"},
     {"@fortnightly", 1, "@every_minute, and @every DUR and @reboot"},
-    {"* * * * \xc3\xa4", 9, "'\xc3\xa4' has no meaning here"},
-    {"0 0 30 2 *", 5, "can never fire: the month it names has at most 29 days, so day 30 never comes"},
-    {"0 0 0 31 2,4 *", 7, "can never fire: the months it names have at most 30 days, so day 31"},
-    {"0 0 30,31 FEB *", 5, "can never fire"},
-    {"0 0 31 9 */2", 5, "can never fire"},
-    {"0 0 31 2 *", 5, "day 31 never comes"},
-    {"0 0 30W 2 *", 5, "can never fire: the month it names has at most 29 days, so day 30 never comes"},
-    {"0 0 31W 4,6 *", 5, "day 31 never comes"},
-    {"0 0 L-29 2 *", 5, "can never fire: the month it names has at most 29 days, so no day is 29 before"},
+    {"* * * * \xc3\xa4", 9, "'\xc3\xa4' is not valid here"},
+    {"0 0 30 2 *", 5, "never fires: the given month has at most 29 days, so there is no day 30"},
+    {"0 0 0 31 2,4 *", 7, "never fires: the given months have at most 30 days, so there is no day 31"},
+    {"0 0 30,31 FEB *", 5, "never fires"},
+    {"0 0 31 9 */2", 5, "never fires"},
+    {"0 0 31 2 *", 5, "there is no day 31"},
+    {"0 0 30W 2 *", 5, "never fires: the given month has at most 29 days, so there is no day 30"},
+    {"0 0 31W 4,6 *", 5, "there is no day 31"},
+    {"0 0 L-29 2 *", 5, "never fires: the given month has at most 29 days, so no day is 29 before"},
     {"0 0 L-30W 9,11 ?", 5, "so no day is 30 before the last"},
-    {"0 0 */31 * MON#2", 5, "no month it names has a day that fits both day fields"},
+    {"0 0 */31 * MON#2", 5, "no day in the given months matches both day fields"},
 };
 
-static void mistakes_are_pointed_at(void **state)
+static void errors_give_column_and_reason(void **state)
 {
     (void)state;
     for (size_t i = 0; i < COUNT_OF(refusals); i++)
         assert_refused(&refusals[i]);
-    assert_true(parsed("0 0 30 2 MON").days.days != 0); // either day: Mondays come
+    // Valid because either day field may match, and February has Mondays
+    assert_true(parsed("0 0 30 2 MON").days.days != 0);
     assert_true(parsed("0 0 29-31 2 *").days.days != 0);
 }
 
@@ -415,7 +420,7 @@ static void long_expressions_are_bounded(void **state)
     free(text);
 }
 
-static void the_calendar_ends_somewhere(void **state)
+static void due_times_stay_within_the_supported_range(void **state)
 {
     (void)state;
     struct cron cron = parsed("* * * * * *");
@@ -443,8 +448,8 @@ static uint32_t random_below(uint32_t bound)
     return (uint32_t)(random_state >> 32) % bound;
 }
 
-// Counting by months and walking one by one are two ways to the same number.
-static void counting_agrees_with_walking(void **state)
+// cron_count(), which counts month by month, must agree with iterating cron_next().
+static void counting_agrees_with_iteration(void **state)
 {
     (void)state;
     static const char *const expressions[] = {"30 2 * * *",    "*/7 1-3 * * *",      "0 */5 * * *",
@@ -474,19 +479,19 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(equal_expressions_are_equal_sets),
         cmocka_unit_test(the_syntax_of_other_crons_is_accepted),
-        cmocka_unit_test(a_plus_makes_both_day_fields_count),
+        cmocka_unit_test(plus_requires_both_day_fields_to_match),
         cmocka_unit_test(due_times_come_in_order),
         cmocka_unit_test(the_year_2100_has_no_leap_day),
         cmocka_unit_test(two_restricted_day_fields_are_either_or),
-        cmocka_unit_test(a_star_in_a_day_field_makes_both_count),
+        cmocka_unit_test(star_requires_both_day_fields_to_match),
         cmocka_unit_test(a_due_time_in_the_gap_runs_right_after_it_or_not),
         cmocka_unit_test(a_due_time_in_the_overlap_runs_once_or_twice),
-        cmocka_unit_test(a_starred_hour_follows_the_clock_through_both),
-        cmocka_unit_test(other_zones_jump_in_their_own_ways),
-        cmocka_unit_test(mistakes_are_pointed_at),
+        cmocka_unit_test(wildcard_hour_follows_real_time_across_dst),
+        cmocka_unit_test(unusual_zone_transitions_are_handled),
+        cmocka_unit_test(errors_give_column_and_reason),
         cmocka_unit_test(long_expressions_are_bounded),
-        cmocka_unit_test(the_calendar_ends_somewhere),
-        cmocka_unit_test(counting_agrees_with_walking),
+        cmocka_unit_test(due_times_stay_within_the_supported_range),
+        cmocka_unit_test(counting_agrees_with_iteration),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

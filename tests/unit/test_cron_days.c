@@ -1,4 +1,5 @@
-// test_cron_days.c - L, W, # and H: which days they name, how they join, and that H stays where it is.
+// test_cron_days.c - tests the cron extensions L, W, # and H: the days they select, how they combine, and the
+// stability of H.
 #include "node/core/calendar/calendar.h"
 #include "node/core/calendar/cron.h"
 #include "node/core/calendar/shorthand.h"
@@ -31,7 +32,7 @@ static int64_t ms_of(int32_t year, int32_t month, int32_t day)
     return calendar_days_of((struct calendar_date){year, month, day}) * CALENDAR_DAY_S * 1000;
 }
 
-// "0 0 <days> ? <weekdays>" in a year, as "1-29 2-26 ...": month-day of each due time.
+// Writes the dates in `year` on which the expression is due to `out`, as month-day pairs such as "1-29 2-26".
 static void due_days(const char *expression, int32_t year, char *out, size_t size)
 {
     struct cron cron = parsed(expression);
@@ -60,14 +61,14 @@ static const struct days days[] = {
     {"0 0 1,L 2-3 *", 2027, "2-1 2-28 3-1 3-31"},
     // The nearest workday: 15 May 2027 is a Saturday, 15 August a Sunday.
     {"0 0 15W 4-8 *", 2027, "4-15 5-14 6-15 7-15 8-16"},
-    // It stays in its month: 1 May is a Saturday, 1 August a Sunday, 31 July a Saturday, 31 October a Sunday.
+    // W never leaves the month. 1 May and 31 July are Saturdays; 1 August and 31 October are Sundays.
     {"0 0 1w 5,8 *", 2027, "5-3 8-2"},
     {"0 0 31W 7,10 *", 2027, "7-30 10-29"},
     {"0 0 31W 1-6 *", 2027, "1-29 3-31 5-31"}, // never in a month without that day
     {"0 0 LW 1-6 *", 2027, "1-29 2-26 3-31 4-30 5-31 6-30"},
     {"0 0 L-1W 1-3 *", 2027, "1-29 2-26 3-30"}, // 30 January is a Saturday, 27 February too
     {"0 0 1W,15W,LW 5 *", 2027, "5-3 5-14 5-31"},
-    // The last and the nth of a weekday.
+    // The last and the nth occurrence of a weekday in the month.
     {"0 0 ? 1-4 5L", 2027, "1-29 2-26 3-26 4-30"},
     {"0 0 ? 1-4 FRIL", 2027, "1-29 2-26 3-26 4-30"},
     {"0 0 * 1-2 friL,7L", 2027, "1-29 1-31 2-26 2-28"},
@@ -77,7 +78,8 @@ static const struct days days[] = {
     {"0 0 * 1 MON#1,MON#3,0#1", 2027, "1-3 1-4 1-18"},
     {"0 0 * 1 TUE,MON#1", 2027, "1-4 1-5 1-12 1-19 1-26"},
     {"0 0 * 2 7#4", 2027, "2-28"},
-    // Both day fields: L, W and # are restrictions, so either fits; a star makes both count.
+    // L, W and # count as restrictions, so either day field may match. If one field starts with a star, both
+    // must match.
     {"0 0 L 1-2 MON#1", 2027, "1-4 1-31 2-1 2-28"},
     {"0 0 13 1-2 FRIL", 2027, "1-13 1-29 2-13 2-26"},
     {"0 0 LW 1 SUN", 2027, "1-3 1-10 1-17 1-24 1-29 1-31"},
@@ -87,7 +89,7 @@ static const struct days days[] = {
     {"0 0 29 2 MON#5", 2044, "2-29"},
 };
 
-static void days_are_named_from_the_end_by_workday_and_by_count(void **state)
+static void last_workday_and_nth_select_the_right_days(void **state)
 {
     (void)state;
     for (size_t i = 0; i < COUNT_OF(days); i++) {
@@ -98,7 +100,7 @@ static void days_are_named_from_the_end_by_workday_and_by_count(void **state)
     }
 }
 
-static void a_fifth_monday_on_a_leap_day_is_waited_for(void **state)
+static void fifth_monday_of_february_is_found(void **state)
 {
     (void)state;
     struct cron cron = parsed("0 0 * 2 MON#5");
@@ -110,8 +112,8 @@ static void a_fifth_monday_on_a_leap_day_is_waited_for(void **state)
     }
 }
 
-// Published once, kept for ever: a change of the hash would move every job that uses H.
-static void a_spread_is_the_same_on_every_machine_for_ever(void **state)
+// The hash behind H must never change, because that would reschedule every job that uses H.
+static void hashed_values_never_change(void **state)
 {
     (void)state;
     struct cron cron = parsed_for("H H H H H H", "main/backup");
@@ -146,8 +148,8 @@ static void a_spread_stays_within_its_range(void **state)
     assert_true(days_seen == (1u << 29) - 2 && work == 0x3e && night == 0xc00007);
 }
 
-// The busiest minute of 6,000 jobs that all say H: 100 each would be even; six deviations above is not
-// chance.
+// 6,000 jobs with H average 100 per minute. A count more than six standard deviations away would indicate a
+// biased hash.
 static void a_spread_is_even_and_its_fields_are_independent(void **state)
 {
     (void)state;
@@ -180,7 +182,7 @@ struct shorthand {
     const char *says;
 };
 
-static void every_and_reboot_are_told_apart_from_cron(void **state)
+static void every_and_reboot_shorthands_are_recognized(void **state)
 {
     (void)state;
     static const struct shorthand texts[] = {
@@ -196,8 +198,8 @@ static void every_and_reboot_are_told_apart_from_cron(void **state)
         {"@every 5x", SHORTHAND_REFUSED, 0, 9, "'x' is not a unit"},
         {"@every 1.5h", SHORTHAND_REFUSED, 0, 9, "whole numbers"},
         {"@every  500ms", SHORTHAND_REFUSED, 0, 9, "shorter than 1s"},
-        {"@every 99999999999999999999d", SHORTHAND_REFUSED, 0, 8, "longer than ten years"},
-        {"@reboot now", SHORTHAND_REFUSED, 0, 9, "nothing belongs behind"},
+        {"@every 99999999999999999999d", SHORTHAND_REFUSED, 0, 8, "maximum of ten years"},
+        {"@reboot now", SHORTHAND_REFUSED, 0, 9, "takes no arguments"},
     };
     for (size_t i = 0; i < COUNT_OF(texts); i++) {
         uint64_t period_ms = 0;
@@ -213,13 +215,13 @@ static void every_and_reboot_are_told_apart_from_cron(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(days_are_named_from_the_end_by_workday_and_by_count),
-        cmocka_unit_test(a_fifth_monday_on_a_leap_day_is_waited_for),
-        cmocka_unit_test(a_spread_is_the_same_on_every_machine_for_ever),
+        cmocka_unit_test(last_workday_and_nth_select_the_right_days),
+        cmocka_unit_test(fifth_monday_of_february_is_found),
+        cmocka_unit_test(hashed_values_never_change),
         cmocka_unit_test(a_spread_stays_within_its_range),
         cmocka_unit_test(a_spread_is_even_and_its_fields_are_independent),
         cmocka_unit_test(a_stepped_spread_of_hours_follows_the_clock),
-        cmocka_unit_test(every_and_reboot_are_told_apart_from_cron),
+        cmocka_unit_test(every_and_reboot_shorthands_are_recognized),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

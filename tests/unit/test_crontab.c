@@ -1,4 +1,5 @@
-// test_crontab.c - every line of a crontab is understood as cron understands it, or refused with the reason.
+// test_crontab.c - tests that each crontab line is either interpreted as cron would interpret it or refused
+// with a reason.
 #include "node/cli/job/crontab.h"
 #include "node/cli/job/crontab_import.h"
 #include "node/cli/job/crontab_name.h"
@@ -42,7 +43,7 @@ static void a_line_is_fields_and_a_command(void **state)
     assert_null(crontab.items[0].input);
 }
 
-static void the_system_names_the_user(void **state)
+static void system_crontab_has_a_user_field(void **state)
 {
     (void)state;
     struct crontab crontab = parse("17 * * * * root cd / && run-parts /etc/cron.hourly\n"
@@ -65,7 +66,7 @@ static void percent_signs_are_lines_of_input(void **state)
     assert_null(crontab.items[1].input);
 }
 
-static void settings_hold_for_the_lines_below(void **state)
+static void settings_apply_to_the_lines_below(void **state)
 {
     (void)state;
     struct crontab crontab =
@@ -76,7 +77,7 @@ static void settings_hold_for_the_lines_below(void **state)
     assert_string_equal(crontab_setting(&crontab.items[5], "X"), "");
 }
 
-static void what_makes_no_sense_says_where(void **state)
+static void invalid_lines_report_column_and_reason(void **state)
 {
     (void)state;
     static const struct {
@@ -84,7 +85,7 @@ static void what_makes_no_sense_says_where(void **state)
         size_t column;
         const char *part;
     } CASES[] = {{"61 * * * * x", 1, "61"},       {"  0 25 * * * x", 5, "25"},
-                 {"0 0 30 2 * x", 5, "never"},    {"0 3 * *", 8, "ends before its five"},
+                 {"0 0 30 2 * x", 5, "never"},    {"0 3 * *", 8, "fewer than five"},
                  {"0 3 * * *", 10, "no command"}, {"@fortnightly x", 1, ""},
                  {"* * * * * \xff", 0, "UTF-8"},  {"0 3 * * * %only input", 11, "empty"}};
     for (size_t i = 0; i < COUNT_OF(CASES); i++) {
@@ -100,7 +101,8 @@ static void each_daemon_reads_a_line_in_its_own_way(void **state)
 {
     (void)state;
     static const char *const CASES[][4] = {
-        // dialect, line; then expression and command, or NULL and a part of the reason
+        // Each case is: dialect, line, expected expression and command. For a refused line the last two are
+        // NULL and part of the reason.
         {"debian", "0~59 3 * * * x", "0 3 * * *", "x"},
         {"cronie", "0~59 3 * * * x", "0~59 3 * * *", "x"},
         {"debian", "0 3 * * 1#2 x", "0 3 * * 1", "x"},
@@ -120,11 +122,11 @@ static void each_daemon_reads_a_line_in_its_own_way(void **state)
         {"busybox", "0 0 */10 * mon x", "0 0 10,20,30 * mon", "x"},
         {"busybox", "0 0 13 * 0-6 x", "0 0 13 * +0-6", "x"},
         {"supercronic", "0 0 */10 * mon x", "0 0 1,11,21,31 * mon", "x"},
-        {"busybox", "0 0 * * 7 x", NULL, "no weekday 7"},
+        {"busybox", "0 0 * * 7 x", NULL, "not support weekday 7"},
         {"debian", "*/10 * * * * * x", NULL, "--dialect supercronic"},
         {"supercronic", "*/10 * * * * * x", "*/10 * * * *", "x"},
         {"supercronic", "*/10 * * * * * * x", "*/10 * * * * *", "x"},
-        {"supercronic", "0 0 * * * 2030 x", NULL, "years"},
+        {"supercronic", "0 0 * * * 2030 x", NULL, "year field"},
         {"debian", "@daily a \\\\ \\b \\\\%c", "@daily", "a \\ \\b \\"},
         {"cronie", "@daily a \\\\ \\% \\\\%c", "@daily", "a \\\\ % \\\\"},
         {"busybox", "0 4 * * * date +%F \\\n> day", "0 4 * * *", "date +%F > day"},
@@ -162,7 +164,7 @@ static void bsd_has_groups_and_pauses(void **state)
     assert_non_null(strstr(item->note, ":wheel"));
 }
 
-static void jobs_are_called_after_what_they_run(void **state)
+static void jobs_are_named_after_their_command(void **state)
 {
     (void)state;
     static const char *const CASES[][2] = {
@@ -192,20 +194,21 @@ static struct crontab_import import;
 static struct job_set set;
 static struct buffer file;
 
-static void forget_import(void)
+static void free_import(void)
 {
     job_set_deinit(&set);
     buffer_deinit(&file);
     crontab_import_deinit(&import);
 }
 
-// What comes out is a job file that `apply` takes, with the very jobs that were made.
+// Imports `text` and asserts that the output is a valid job file containing exactly the imported jobs.
+// Returns the first definition.
 static const struct definition *import_as(const char *dialect, const char *machine, const char *text)
 {
     struct job_file_error error;
     struct crontab_job_source source = {crontab_dialect_find(dialect), "x", "ops",
                                         .machine = &import.result.machine};
-    forget_import();
+    free_import();
     carried_init(&import.result, (struct carried_machine){machine, machine, "Europe/Berlin", false});
     source.session = crontab_job_read_session(source.dialect, false, &import.result.arena);
     crontab_import_text(&import, &source, bytes_of_text(text));
@@ -235,7 +238,7 @@ static void an_import_is_a_job_file(void **state)
     assert_int_equal(import.line_count, 9);
     assert_int_equal(import.job_count, 4);
     assert_int_equal(import.setting_count, 4);
-    assert_int_equal(import.result.left_count, 1);
+    assert_int_equal(import.result.skipped_count, 1);
     assert_string_equal(first->name, "nas.ops.tar");
     assert_string_equal(first->user, "ops");
     assert_string_equal(first->node, "nas");
@@ -244,7 +247,7 @@ static void an_import_is_a_job_file(void **state)
     assert_int_equal(set.jobs[2].definition.triggers[0].kind, DEFINITION_BOOT);
 }
 
-static void the_habits_of_cron_are_said_once(void **state)
+static void cron_behavior_is_written_once_as_defaults(void **state)
 {
     (void)state;
     import_as("debian", "nas", "HOME=/srv\n@reboot a\n@daily b\nHOME=/opt\n@daily c\n");
@@ -260,7 +263,7 @@ static void the_habits_of_cron_are_said_once(void **state)
         "    env:\n      HOME: /opt\n      LANG: C\n      PATH: \"/usr/bin:/bin\"\n");
 }
 
-static void settings_mean_what_the_daemon_makes_of_them(void **state)
+static void settings_are_interpreted_per_dialect(void **state)
 {
     (void)state;
     static const char TEXT[] = "MAILTO=a\nCRON_TZ=UTC\nRANDOM_DELAY=5\n0 9 * * * x\n";
@@ -277,16 +280,16 @@ static void settings_mean_what_the_daemon_makes_of_them(void **state)
     assert_int_equal(import_as("supercronic", "nas", "@daily x\nA=b\n")->environment_count, 1);
 }
 
-static void starts_that_summer_time_puts_together_are_noted(void **state)
+static void starts_merged_by_dst_get_a_warning(void **state)
 {
     (void)state;
     import_as("debian", "nas", "0 2 * * * a\n0 2,3 * * * b\n30 2,3 * * * c\n0 * * * * d\n");
-    assert_string_equal(
-        (const char *)import.result.advice.data,
-        "x:2: when summer time begins cron starts it more than once at a time, and katydid once\n");
+    assert_string_equal((const char *)import.result.advice.data,
+                        "x:2: when daylight saving time begins, cron starts it several times at once; "
+                        "katydid starts it once\n");
 }
 
-static void names_stay_when_lines_come_and_differ_between_machines(void **state)
+static void names_are_stable_and_unique_per_machine(void **state)
 {
     (void)state;
     char name[NAME_ROOM], machine[NAME_ROOM] = "";
@@ -300,11 +303,11 @@ static void names_stay_when_lines_come_and_differ_between_machines(void **state)
     assert_string_not_equal(import_as("debian", machine, "@daily tar a\n")->name, name);
 }
 
-static int forget(void **state)
+static int tear_down(void **state)
 {
     (void)state;
     arena_deinit(&arena);
-    forget_import();
+    free_import();
     return 0;
 }
 
@@ -312,18 +315,18 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_line_is_fields_and_a_command),
-        cmocka_unit_test(the_system_names_the_user),
+        cmocka_unit_test(system_crontab_has_a_user_field),
         cmocka_unit_test(percent_signs_are_lines_of_input),
-        cmocka_unit_test(settings_hold_for_the_lines_below),
-        cmocka_unit_test(what_makes_no_sense_says_where),
-        cmocka_unit_test(jobs_are_called_after_what_they_run),
+        cmocka_unit_test(settings_apply_to_the_lines_below),
+        cmocka_unit_test(invalid_lines_report_column_and_reason),
+        cmocka_unit_test(jobs_are_named_after_their_command),
         cmocka_unit_test(each_daemon_reads_a_line_in_its_own_way),
         cmocka_unit_test(bsd_has_groups_and_pauses),
         cmocka_unit_test(an_import_is_a_job_file),
-        cmocka_unit_test(the_habits_of_cron_are_said_once),
-        cmocka_unit_test(settings_mean_what_the_daemon_makes_of_them),
-        cmocka_unit_test(starts_that_summer_time_puts_together_are_noted),
-        cmocka_unit_test(names_stay_when_lines_come_and_differ_between_machines),
+        cmocka_unit_test(cron_behavior_is_written_once_as_defaults),
+        cmocka_unit_test(settings_are_interpreted_per_dialect),
+        cmocka_unit_test(starts_merged_by_dst_get_a_warning),
+        cmocka_unit_test(names_are_stable_and_unique_per_machine),
     };
-    return cmocka_run_group_tests(tests, NULL, forget);
+    return cmocka_run_group_tests(tests, NULL, tear_down);
 }

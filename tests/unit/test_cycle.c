@@ -1,4 +1,4 @@
-// test_cycle.c - jobs that would come after each other in a circle are found, and the circle is shown.
+// test_cycle.c - tests detecting and printing dependency cycles between jobs.
 #include "node/cli/agent/cycle.h"
 
 #include <setjmp.h>
@@ -11,14 +11,14 @@
 static struct cycle cycle;
 static char text[CYCLE_TEXT_ROOM];
 
-static int forget(void **state)
+static int tear_down(void **state)
 {
     (void)state;
     cycle_deinit(&cycle);
     return 0;
 }
 
-// `name` comes after one job or pattern; NULL: after none.
+// Adds the job `name`, which depends on the job or pattern `after`, or on nothing if `after` is NULL.
 static void add(const char *name, const char *after)
 {
     const struct definition_trigger trigger = {
@@ -28,7 +28,7 @@ static void add(const char *name, const char *after)
     cycle_add(&cycle, &definition);
 }
 
-static void a_chain_is_no_circle(void **state)
+static void a_chain_is_not_a_cycle(void **state)
 {
     (void)state;
     add("a", NULL);
@@ -39,7 +39,7 @@ static void a_chain_is_no_circle(void **state)
     assert_false(cycle_find(&cycle, "main/nobody", text));
 }
 
-static void a_circle_is_shown_in_the_order_of_running(void **state)
+static void cycle_is_printed_in_run_order(void **state)
 {
     (void)state;
     add("c", "main/b");
@@ -49,7 +49,7 @@ static void a_circle_is_shown_in_the_order_of_running(void **state)
     assert_string_equal(text, "a -> b -> c -> a");
 }
 
-static void a_pattern_stands_for_all_it_fits(void **state)
+static void pattern_depends_on_all_matching_jobs(void **state)
 {
     (void)state;
     add("copy-1", "main/report");
@@ -59,7 +59,7 @@ static void a_pattern_stands_for_all_it_fits(void **state)
     assert_string_equal(text, "report -> copy-1 -> report");
 }
 
-static void a_job_after_all_does_not_come_after_itself(void **state)
+static void wildcard_does_not_match_its_own_job(void **state)
 {
     (void)state;
     add("alert", "*");
@@ -71,17 +71,17 @@ static void a_job_after_all_does_not_come_after_itself(void **state)
     assert_string_equal(text, "alert -> after-alert -> alert");
 }
 
-static void a_job_that_names_itself_is_a_circle(void **state)
+static void self_dependency_is_a_cycle(void **state)
 {
     (void)state;
     add("a", "main/a");
     assert_true(cycle_find(&cycle, "main/a", text));
     assert_string_equal(text, "a -> a");
-    add("copy-all", "main/copy-*"); // means the others
+    add("copy-all", "main/copy-*"); // a pattern never matches the job itself
     assert_false(cycle_find(&cycle, "main/copy-all", text));
 }
 
-static void hooks_do_not_come_after_each_other(void **state)
+static void hooks_do_not_depend_on_each_other(void **state)
 {
     (void)state;
     const char *job;
@@ -91,12 +91,12 @@ static void hooks_do_not_come_after_each_other(void **state)
     add("backup", NULL);
     assert_false(cycle_find(&cycle, "main/page", text));
     assert_false(cycle_find_any(&cycle, &job, text));
-    add("mail", "main/page"); // names one, which comes after all that are no hooks
+    add("mail", "main/page"); // mail now depends on page by name, and page's pattern matches mail
     assert_true(cycle_find_any(&cycle, &job, text));
     assert_string_equal(text, "mail -> page -> mail");
 }
 
-static void what_is_changed_or_removed_closes_no_circle_any_more(void **state)
+static void changing_or_removing_a_job_breaks_the_cycle(void **state)
 {
     (void)state;
     add("a", "main/b");
@@ -109,7 +109,7 @@ static void what_is_changed_or_removed_closes_no_circle_any_more(void **state)
     assert_false(cycle_find(&cycle, "main/a", text));
 }
 
-static void a_long_circle_is_cut_short(void **state)
+static void long_cycle_is_abbreviated(void **state)
 {
     (void)state;
     char name[NAME_ROOM], before[NAME_JOB_ROOM];
@@ -124,16 +124,16 @@ static void a_long_circle_is_cut_short(void **state)
 
 int main(void)
 {
-#define TEST(name) cmocka_unit_test_teardown(name, forget)
+#define TEST(name) cmocka_unit_test_teardown(name, tear_down)
     const struct CMUnitTest tests[] = {
-        TEST(a_chain_is_no_circle),
-        TEST(a_circle_is_shown_in_the_order_of_running),
-        TEST(a_pattern_stands_for_all_it_fits),
-        TEST(a_job_after_all_does_not_come_after_itself),
-        TEST(a_job_that_names_itself_is_a_circle),
-        TEST(hooks_do_not_come_after_each_other),
-        TEST(what_is_changed_or_removed_closes_no_circle_any_more),
-        TEST(a_long_circle_is_cut_short),
+        TEST(a_chain_is_not_a_cycle),
+        TEST(cycle_is_printed_in_run_order),
+        TEST(pattern_depends_on_all_matching_jobs),
+        TEST(wildcard_does_not_match_its_own_job),
+        TEST(self_dependency_is_a_cycle),
+        TEST(hooks_do_not_depend_on_each_other),
+        TEST(changing_or_removing_a_job_breaks_the_cycle),
+        TEST(long_cycle_is_abbreviated),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

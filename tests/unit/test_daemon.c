@@ -1,4 +1,4 @@
-// The network process as it really runs: its own process, confined, with this test in the runner's place.
+// Runs the real, sandboxed network process as a child, with this test acting as the runner.
 #include <errno.h>
 #include <fcntl.h>
 #include <netinet/in.h>
@@ -26,18 +26,18 @@
 
 static char directory[SUPPORT_DIR_ROOM];
 static struct support_birth newborn;
-static struct sockaddr_un control_place;
-static int net, control, taken_port; // descriptors; taken_port: a socket of ours that others cannot bind
+static struct sockaddr_un control_address;
+static int net, control, taken_port; // descriptors; taken_port is a socket that occupies a port
 static struct link runner;
 static pid_t process;
 static int log_file;
 
-static int listen_there(void)
+static int open_listener(void)
 {
     int listener = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    control_place = (struct sockaddr_un){.sun_family = AF_UNIX};
-    snprintf(control_place.sun_path, sizeof control_place.sun_path, "%.90s/control", directory);
-    if (bind(listener, (struct sockaddr *)&control_place, sizeof control_place) || listen(listener, 64))
+    control_address = (struct sockaddr_un){.sun_family = AF_UNIX};
+    snprintf(control_address.sun_path, sizeof control_address.sun_path, "%.90s/control", directory);
+    if (bind(listener, (struct sockaddr *)&control_address, sizeof control_address) || listen(listener, 64))
         abort();
     return listener;
 }
@@ -52,7 +52,7 @@ static int set_up(void **state)
     net = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     snprintf(path, sizeof path, "%s/log", directory);
     log_file = open(path, O_RDWR | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
-    control = listen_there();
+    control = open_listener();
     support_birth_init(&newborn);
     support_birth_add_definition(&newborn, "a");
     snprintf(path, sizeof path, "%s/net", directory);
@@ -81,7 +81,7 @@ static int tear_down(void **state)
     return 0;
 }
 
-// In the new process: descriptors where the daemon expects them, then this program again.
+// In the forked child: moves the descriptors into place and executes this program as the network process.
 static void become_daemon(int link_end, const char *listen_address)
 {
     int high[] = {fcntl(link_end, F_DUPFD, 50), fcntl(control, F_DUPFD, 50), fcntl(net, F_DUPFD, 50)};
@@ -128,14 +128,14 @@ static bool log_has(const char *text)
     return false;
 }
 
-// Answers heartbeats until a frame of this kind comes; false when the daemon closes its end.
-static bool hear(enum frame_kind kind)
+// Reads frames until one of `kind` arrives. Returns false if the daemon closes the socket first.
+static bool wait_for_frame(enum frame_kind kind)
 {
     struct link_delivery delivery;
     for (;;) {
         struct pollfd waited = {.fd = runner.fd, .events = POLLIN};
         if (poll(&waited, 1, 20000) != 1)
-            fail_msg("the daemon said nothing for twenty seconds");
+            fail_msg("no frame from the daemon for twenty seconds");
         int outcome = link_receive(&runner, &delivery);
         if (outcome == LINK_CLOSED)
             return false;
@@ -144,7 +144,7 @@ static bool hear(enum frame_kind kind)
     }
 }
 
-static void say(enum frame_kind kind)
+static void send_frame(enum frame_kind kind)
 {
     struct frame frame = {.kind = kind, .boot = {1}, .confined = MEMBER_CONFINED_FULL, .slots = 64};
     snprintf(frame.build, sizeof frame.build, "test");
@@ -153,14 +153,14 @@ static void say(enum frame_kind kind)
 
 static void greet(void)
 {
-    say(FRAME_HELLO);
-    say(FRAME_HEARTBEAT);
+    send_frame(FRAME_HELLO);
+    send_frame(FRAME_HEARTBEAT);
 }
 
-static int join_in(void)
+static int connect_client(void)
 {
     int client = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    assert_int_equal(connect(client, (struct sockaddr *)&control_place, sizeof control_place), 0);
+    assert_int_equal(connect(client, (struct sockaddr *)&control_address, sizeof control_address), 0);
     return client;
 }
 
@@ -175,7 +175,7 @@ static void send_request(int client, const struct control_request *request)
     buffer_deinit(&frame);
 }
 
-static void read_whole(int client, uint8_t *out, size_t size)
+static void read_exact(int client, uint8_t *out, size_t size)
 {
     for (size_t done = 0; done < size;) {
         struct pollfd waited = {.fd = client, .events = POLLIN};
@@ -187,34 +187,34 @@ static void read_whole(int client, uint8_t *out, size_t size)
     }
 }
 
-static void ask_status(struct arena *arena, struct control_reply *ret_reply)
+static void query_status(struct arena *arena, struct control_reply *ret_reply)
 {
     static uint8_t message[LIMIT_CONTROL_FRAME_SIZE_MAX];
     const struct control_request request = {.kind = CONTROL_STATUS, .job = "", .run = ""};
     uint8_t header[4];
-    int client = join_in();
+    int client = connect_client();
     send_request(client, &request);
-    read_whole(client, header, sizeof header);
+    read_exact(client, header, sizeof header);
     struct reader reader = reader_of(bytes_of(header, sizeof header));
     uint32_t size = reader_u32(&reader);
     assert_true(size <= sizeof message);
-    read_whole(client, message, size);
+    read_exact(client, message, size);
     arena_allow(arena, size);
     assert_int_equal(control_reply_decode(bytes_of(message, size), arena, ret_reply), 0);
     assert_int_equal(ret_reply->kind, CONTROL_REPLY_STATUS);
     close(client);
 }
 
-static void it_takes_in_what_init_left_and_answers_clients(void **state)
+static void loads_initial_state_and_answers_clients(void **state)
 {
     (void)state;
     struct arena arena = {0};
     struct control_reply reply;
     start("127.0.0.1:0");
     greet();
-    ask_status(&arena, &reply);
+    query_status(&arena, &reply);
     assert_int_equal(reply.is.status.jobs, 1);
-    assert_int_equal(reply.is.status.generation >> MEMBER_GENERATION_CHANCE_BITS, 1);
+    assert_int_equal(reply.is.status.generation >> MEMBER_GENERATION_RANDOM_BITS, 1);
     assert_string_equal(reply.is.status.node_name, "here");
     arena_deinit(&arena);
     assert_true(log_has("listening on 127.0.0.1:"));
@@ -222,7 +222,7 @@ static void it_takes_in_what_init_left_and_answers_clients(void **state)
     assert_int_equal(wait_for_end(), CHILD_STATUS_ENDED);
 }
 
-static void what_it_stored_is_there_at_the_next_start(void **state)
+static void stored_state_survives_restart(void **state)
 {
     (void)state;
     for (uint64_t generation = 1; generation <= 3; generation++) {
@@ -230,11 +230,11 @@ static void what_it_stored_is_there_at_the_next_start(void **state)
         struct control_reply reply;
         start("127.0.0.1:0");
         greet();
-        ask_status(&arena, &reply);
+        query_status(&arena, &reply);
         assert_int_equal(reply.is.status.jobs, 1);
-        assert_int_equal(reply.is.status.generation >> MEMBER_GENERATION_CHANCE_BITS, generation);
+        assert_int_equal(reply.is.status.generation >> MEMBER_GENERATION_RANDOM_BITS, generation);
         arena_deinit(&arena);
-        if (generation == 1) { // without a word of farewell
+        if (generation == 1) { // simulate a crash
             kill(process, SIGKILL);
             assert_int_equal(wait_for_end(), -1);
         } else {
@@ -245,26 +245,27 @@ static void what_it_stored_is_there_at_the_next_start(void **state)
     }
 }
 
-static void its_heart_beats_from_the_start_until_all_is_stored(void **state)
+static void sends_heartbeats_and_closes_store_before_socket(void **state)
 {
     (void)state;
     start("127.0.0.1:0");
-    assert_true(hear(FRAME_HEARTBEAT));
-    assert_true(hear(FRAME_HEARTBEAT));
+    assert_true(wait_for_frame(FRAME_HEARTBEAT));
+    assert_true(wait_for_frame(FRAME_HEARTBEAT));
     kill(process, SIGTERM);
-    while (hear(FRAME_HEARTBEAT))
+    while (wait_for_frame(FRAME_HEARTBEAT))
         ;
-    // The store is closed before the socket: the runner kills whoever closes it.
+    // The store must be closed before the socket, because the runner kills the process once the socket
+    // closes.
     assert_int_equal(faccessat(net, "katydid.db-wal", F_OK, 0), -1);
     assert_int_equal(wait_for_end(), CHILD_STATUS_ENDED);
 }
 
-static void the_runner_is_fed_what_is_stored(void **state)
+static void stored_records_are_sent_to_the_runner(void **state)
 {
     (void)state;
     start("127.0.0.1:0");
     greet();
-    assert_true(hear(FRAME_RECORD));
+    assert_true(wait_for_frame(FRAME_RECORD));
 }
 
 static void a_port_in_use_is_refused_with_one_line(void **state)
@@ -283,13 +284,13 @@ static void a_port_in_use_is_refused_with_one_line(void **state)
     start(text);
     assert_int_equal(wait_for_end(), CHILD_STATUS_REFUSED);
     snprintf(expected, sizeof expected,
-             "error: cannot listen on %s: another program has this address; end it, or choose another with "
-             "--listen\n",
+             "error: cannot listen on %s: address already in use; stop the other program, or choose another "
+             "address with --listen\n",
              text);
     assert_true(log_has(expected));
 }
 
-static void without_keys_it_says_what_to_do(void **state)
+static void missing_keys_are_reported_with_advice(void **state)
 {
     (void)state;
     assert_int_equal(unlinkat(net, "keys", 0), 0);
@@ -306,7 +307,7 @@ static void a_damaged_store_is_refused_with_advice(void **state)
     close(file);
     start("127.0.0.1:0");
     assert_int_equal(wait_for_end(), CHILD_STATUS_REFUSED);
-    assert_true(log_has("net/katydid.db is damaged: move it away"));
+    assert_true(log_has("net/katydid.db is corrupt: move it away"));
 }
 
 int main(int argc, char **argv)
@@ -315,12 +316,9 @@ int main(int argc, char **argv)
         return daemon_main(argc, argv);
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
     const struct CMUnitTest tests[] = {
-        TEST(it_takes_in_what_init_left_and_answers_clients),
-        TEST(what_it_stored_is_there_at_the_next_start),
-        TEST(its_heart_beats_from_the_start_until_all_is_stored),
-        TEST(the_runner_is_fed_what_is_stored),
-        TEST(a_port_in_use_is_refused_with_one_line),
-        TEST(without_keys_it_says_what_to_do),
+        TEST(loads_initial_state_and_answers_clients),         TEST(stored_state_survives_restart),
+        TEST(sends_heartbeats_and_closes_store_before_socket), TEST(stored_records_are_sent_to_the_runner),
+        TEST(a_port_in_use_is_refused_with_one_line),          TEST(missing_keys_are_reported_with_advice),
         TEST(a_damaged_store_is_refused_with_advice),
     };
     signal(SIGPIPE, SIG_IGN);

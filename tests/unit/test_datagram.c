@@ -1,4 +1,4 @@
-// test_datagram.c - how two nodes come to exchange packets, and the bounds of what fits.
+// test_datagram.c - the datagram handshake, session changes and size limits.
 #include "proto/packet.h"
 #include "tests/unit/support_datagram.h"
 
@@ -9,20 +9,20 @@
 
 #include <cmocka.h>
 
-static void a_stranger_is_sent_nothing_but_questions(void **state)
+static void sealing_without_a_session_fails(void **state)
 {
     (void)state;
     struct two two;
     struct buffer packet = {0};
     two_start(&two);
-    assert_int_equal(datagram_room(&two.a.peer), 0);
+    assert_int_equal(datagram_payload_max(&two.a.peer), 0);
     assert_int_equal(datagram_seal(&two.a.local, &two.a.peer, bytes_of_text("x"), &packet),
                      DATAGRAM_NO_SESSION);
     assert_int_equal(packet.size, 0);
     two_stop(&two);
 }
 
-static void the_answerer_keeps_no_state(void **state)
+static void responder_keeps_no_state(void **state)
 {
     (void)state;
     struct two two;
@@ -31,7 +31,7 @@ static void the_answerer_keeps_no_state(void **state)
     struct datagram_peer before = two.b.peer;
     for (int i = 0; i < 100; i++) {
         struct buffer question = party_question(&two.a);
-        assert_int_equal(party_take(&two.b, buffer_view(&question), &answer), 0);
+        assert_int_equal(party_receive(&two.b, buffer_view(&question), &answer), 0);
         buffer_deinit(&question);
     }
     assert_memory_equal(&before, &two.b.peer, sizeof before);
@@ -52,13 +52,13 @@ static void first_packets_go_out_until_one_comes_back(void **state)
         assert_int_equal(first.size, DATAGRAM_FIRST_OVERHEAD_SIZE + 4);
         buffer_deinit(&first);
     }
-    party_say(&two.a, &two.b, "ping");
+    party_send(&two.a, &two.b, "ping");
     assert_int_equal(two.b.peer.state, DATAGRAM_ESTABLISHED);
 
     struct buffer sealed = party_seal(&two.b, "ack"), payload = {0};
     assert_int_equal(sealed.data[0], DATAGRAM_SEALED);
     assert_int_equal(sealed.size, 29 + 3);
-    assert_int_equal(party_take(&two.a, buffer_view(&sealed), &payload), 0);
+    assert_int_equal(party_receive(&two.a, buffer_view(&sealed), &payload), 0);
     assert_int_equal(two.a.peer.state, DATAGRAM_ESTABLISHED);
     buffer_deinit(&sealed);
     sealed = party_seal(&two.a, "ping");
@@ -68,22 +68,22 @@ static void first_packets_go_out_until_one_comes_back(void **state)
     two_stop(&two);
 }
 
-static void two_who_ask_at_once_agree(void **state)
+static void simultaneous_handshakes_succeed(void **state)
 {
     (void)state;
     struct two two;
     struct buffer answer_of_a = {0}, answer_of_b = {0}, nothing = {0};
     two_start(&two);
     struct buffer question_of_a = party_question(&two.a), question_of_b = party_question(&two.b);
-    assert_int_equal(party_take(&two.a, buffer_view(&question_of_b), &answer_of_a), 0);
-    assert_int_equal(party_take(&two.b, buffer_view(&question_of_a), &answer_of_b), 0);
-    assert_int_equal(party_take(&two.a, buffer_view(&answer_of_b), &nothing), 0);
-    assert_int_equal(party_take(&two.b, buffer_view(&answer_of_a), &nothing), 0);
+    assert_int_equal(party_receive(&two.a, buffer_view(&question_of_b), &answer_of_a), 0);
+    assert_int_equal(party_receive(&two.b, buffer_view(&question_of_a), &answer_of_b), 0);
+    assert_int_equal(party_receive(&two.a, buffer_view(&answer_of_b), &nothing), 0);
+    assert_int_equal(party_receive(&two.b, buffer_view(&answer_of_a), &nothing), 0);
     struct buffer first_of_a = party_seal(&two.a, "a"), first_of_b = party_seal(&two.b, "b");
     assert_int_equal(party_try(&two.b, buffer_view(&first_of_a)), 0);
     assert_int_equal(party_try(&two.a, buffer_view(&first_of_b)), 0);
-    party_say(&two.a, &two.b, "and on");
-    party_say(&two.b, &two.a, "and on");
+    party_send(&two.a, &two.b, "and on");
+    party_send(&two.b, &two.a, "and on");
     struct buffer *all[] = {&answer_of_a,   &answer_of_b, &nothing,   &question_of_a,
                             &question_of_b, &first_of_a,  &first_of_b};
     for (size_t i = 0; i < COUNT_OF(all); i++)
@@ -91,20 +91,20 @@ static void two_who_ask_at_once_agree(void **state)
     two_stop(&two);
 }
 
-static void an_answer_slower_than_our_patience_still_counts(void **state)
+static void late_answer_is_accepted_after_retries(void **state)
 {
     (void)state;
     struct two two;
     struct buffer answer = {0}, nothing = {0};
     two_start(&two);
     struct buffer question = party_question(&two.a);
-    assert_int_equal(party_take(&two.b, buffer_view(&question), &answer), 0);
+    assert_int_equal(party_receive(&two.b, buffer_view(&question), &answer), 0);
     for (int i = 0; i < 3; i++) {
         struct buffer again = party_question(&two.a);
         assert_false(bytes_equal(buffer_view(&question), buffer_view(&again)));
         buffer_deinit(&again);
     }
-    assert_int_equal(party_take(&two.a, buffer_view(&answer), &nothing), 0);
+    assert_int_equal(party_receive(&two.a, buffer_view(&answer), &nothing), 0);
     assert_int_equal(two.a.peer.state, DATAGRAM_GREETED);
     buffer_deinit(&question);
     buffer_deinit(&answer);
@@ -123,14 +123,14 @@ static void a_restarted_receiver_is_reached_after_asking_again(void **state)
     assert_int_equal(party_try(&two.b, buffer_view(&lost)), DATAGRAM_NO_SESSION);
     party_greet(&two.a, &two.b);
     assert_int_equal(two.a.peer.state, DATAGRAM_GREETED);
-    party_say(&two.a, &two.b, "again");
-    party_say(&two.b, &two.a, "good");
-    party_say(&two.a, &two.b, "good");
+    party_send(&two.a, &two.b, "again");
+    party_send(&two.b, &two.a, "good");
+    party_send(&two.a, &two.b, "good");
     buffer_deinit(&lost);
     two_stop(&two);
 }
 
-static void a_restarted_sender_is_heard_after_asking(void **state)
+static void restarted_sender_is_accepted_after_handshake(void **state)
 {
     (void)state;
     struct two two;
@@ -138,12 +138,12 @@ static void a_restarted_sender_is_heard_after_asking(void **state)
     party_stop(&two.a);
     party_start(&two.a, 1, 2, 2);
     party_greet(&two.a, &two.b);
-    party_say(&two.a, &two.b, "I am back");
-    party_say(&two.b, &two.a, "so you are");
+    party_send(&two.a, &two.b, "I am back");
+    party_send(&two.b, &two.a, "so you are");
     two_stop(&two);
 }
 
-static void a_peer_that_was_forgotten_and_relearnt_is_heard_again(void **state)
+static void removed_and_readded_peer_can_reconnect(void **state)
 {
     (void)state;
     struct two two;
@@ -152,19 +152,19 @@ static void a_peer_that_was_forgotten_and_relearnt_is_heard_again(void **state)
     struct public_key key = two.b.peer.key;
     datagram_local_remove(&two.b.local, &two.b.peer);
     assert_true(datagram_local_add(&two.b.local, &two.b.peer, &id, &key));
-    party_greet(&two.a, &two.b); // A heard nothing for a while
-    party_say(&two.a, &two.b, "still me");
-    party_say(&two.b, &two.a, "still me too");
+    party_greet(&two.a, &two.b); // A repeats the handshake after getting no replies
+    party_send(&two.a, &two.b, "still me");
+    party_send(&two.b, &two.a, "still me too");
 
     datagram_local_remove(&two.b.local, &two.b.peer);
     assert_true(datagram_local_add(&two.b.local, &two.b.peer, &id, &key));
-    party_greet(&two.b, &two.a); // and now it is B who asks
-    party_say(&two.b, &two.a, "and again");
-    party_say(&two.a, &two.b, "fine");
+    party_greet(&two.b, &two.a); // this time B starts the handshake
+    party_send(&two.b, &two.a, "and again");
+    party_send(&two.a, &two.b, "fine");
     two_stop(&two);
 }
 
-static void a_peer_relearnt_under_another_index_is_answered_there(void **state)
+static void readded_peer_is_reached_under_its_new_index(void **state)
 {
     (void)state;
     struct two two;
@@ -176,16 +176,17 @@ static void a_peer_relearnt_under_another_index_is_answered_there(void **state)
     struct public_key key = two.a.peer.key;
     uint32_t before = two.a.peer.index;
     datagram_local_remove(&two.a.local, &two.a.peer);
-    assert_true(datagram_local_add(&two.a.local, &third, &third_id, &third_key)); // takes its place
+    // Reuses the removed peer's index
+    assert_true(datagram_local_add(&two.a.local, &third, &third_id, &third_key));
     assert_true(datagram_local_add(&two.a.local, &two.a.peer, &id, &key));
     assert_int_not_equal(two.a.peer.index, before);
     party_greet(&two.a, &two.b);
-    party_say(&two.a, &two.b, "write to me here");
-    party_say(&two.b, &two.a, "here");
+    party_send(&two.a, &two.b, "write to me here");
+    party_send(&two.b, &two.a, "here");
     two_stop(&two);
 }
 
-static void after_a_suspend_everybody_is_a_stranger(void **state)
+static void suspend_resets_all_sessions(void **state)
 {
     (void)state;
     struct two two;
@@ -197,8 +198,8 @@ static void after_a_suspend_everybody_is_a_stranger(void **state)
     assert_int_equal(party_try(&two.a, buffer_view(&old)), DATAGRAM_NO_SESSION);
     party_greet(&two.a, &two.b);
     assert_int_equal(party_try(&two.a, buffer_view(&old)), DATAGRAM_FORGED);
-    party_say(&two.a, &two.b, "awake");
-    party_say(&two.b, &two.a, "morning");
+    party_send(&two.a, &two.b, "awake");
+    party_send(&two.b, &two.a, "morning");
     buffer_deinit(&old);
     two_stop(&two);
 }
@@ -211,9 +212,9 @@ static void an_answer_to_a_question_from_before_a_suspend_does_not_count(void **
     struct datagram_session session = party_session(1, 99);
     two_start(&two);
     struct buffer question = party_question(&two.a);
-    assert_int_equal(party_take(&two.b, buffer_view(&question), &answer), 0);
+    assert_int_equal(party_receive(&two.b, buffer_view(&question), &answer), 0);
     datagram_local_renew(&two.a.local, &session);
-    assert_int_equal(party_try(&two.a, buffer_view(&answer)), DATAGRAM_UNASKED);
+    assert_int_equal(party_try(&two.a, buffer_view(&answer)), DATAGRAM_UNSOLICITED);
     buffer_deinit(&question);
     buffer_deinit(&answer);
     two_stop(&two);
@@ -228,31 +229,31 @@ static void the_largest_payload_fills_a_packet_exactly(void **state)
     two_start(&two);
     party_greet(&two.a, &two.b);
     for (int round = 0; round < 2; round++) {
-        size_t room = datagram_room(&two.a.peer);
-        assert_true(room >= DATAGRAM_PAYLOAD_SIZE_MAX && room >= PACKET_SIZE_MAX);
+        size_t size_max = datagram_payload_max(&two.a.peer);
+        assert_true(size_max >= DATAGRAM_PAYLOAD_SIZE_MAX && size_max >= PACKET_SIZE_MAX);
         buffer_clear(&packet);
-        assert_int_equal(datagram_seal(&two.a.local, &two.a.peer, bytes_of(bytes, room + 1), &packet),
+        assert_int_equal(datagram_seal(&two.a.local, &two.a.peer, bytes_of(bytes, size_max + 1), &packet),
                          DATAGRAM_TOO_LARGE);
         assert_int_equal(packet.size, 0);
-        assert_int_equal(datagram_seal(&two.a.local, &two.a.peer, bytes_of(bytes, room), &packet), 0);
+        assert_int_equal(datagram_seal(&two.a.local, &two.a.peer, bytes_of(bytes, size_max), &packet), 0);
         assert_int_equal(packet.size, LIMIT_DATAGRAM_SIZE_MAX);
-        assert_int_equal(party_take(&two.b, buffer_view(&packet), &payload), 0);
-        assert_int_equal(payload.size, room);
-        party_say(&two.b, &two.a, "");
+        assert_int_equal(party_receive(&two.b, buffer_view(&packet), &payload), 0);
+        assert_int_equal(payload.size, size_max);
+        party_send(&two.b, &two.a, "");
     }
     buffer_deinit(&packet);
     buffer_deinit(&payload);
     two_stop(&two);
 }
 
-static void the_numbers_of_a_process_run_out_in_the_open(void **state)
+static void sequence_exhaustion_is_reported(void **state)
 {
     (void)state;
     struct two two;
     struct buffer out = {0};
     two_meet(&two);
     two.a.local.sequence = UINT64_MAX - 1;
-    party_say(&two.a, &two.b, "the last one");
+    party_send(&two.a, &two.b, "the last one");
     assert_int_equal(datagram_seal(&two.a.local, &two.a.peer, bytes_of_text("x"), &out), DATAGRAM_EXHAUSTED);
     struct buffer question = party_question(&two.b);
     assert_int_equal(party_try(&two.a, buffer_view(&question)), DATAGRAM_EXHAUSTED);
@@ -260,7 +261,7 @@ static void the_numbers_of_a_process_run_out_in_the_open(void **state)
     two_stop(&two);
 }
 
-static void a_node_is_not_its_own_peer_and_nobodys_twice(void **state)
+static void own_and_duplicate_peers_are_rejected(void **state)
 {
     (void)state;
     struct two two;
@@ -275,8 +276,8 @@ static void a_node_is_not_its_own_peer_and_nobodys_twice(void **state)
     two_stop(&two);
 }
 
-// With such a key everybody would agree on the same secret.
-static void what_is_sealed_for_a_key_of_small_order_nobody_opens(void **state)
+// A low-order key would make the shared secret all zero, which anyone can compute.
+static void low_order_key_gives_no_public_secret(void **state)
 {
     (void)state;
     const uint8_t known_to_all[DATAGRAM_KEY_SIZE] = {0};
@@ -330,21 +331,21 @@ static void a_thousand_peers_are_found_by_id_and_by_index(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_stranger_is_sent_nothing_but_questions),
-        cmocka_unit_test(the_answerer_keeps_no_state),
+        cmocka_unit_test(sealing_without_a_session_fails),
+        cmocka_unit_test(responder_keeps_no_state),
         cmocka_unit_test(first_packets_go_out_until_one_comes_back),
-        cmocka_unit_test(two_who_ask_at_once_agree),
-        cmocka_unit_test(an_answer_slower_than_our_patience_still_counts),
+        cmocka_unit_test(simultaneous_handshakes_succeed),
+        cmocka_unit_test(late_answer_is_accepted_after_retries),
         cmocka_unit_test(a_restarted_receiver_is_reached_after_asking_again),
-        cmocka_unit_test(a_restarted_sender_is_heard_after_asking),
-        cmocka_unit_test(a_peer_that_was_forgotten_and_relearnt_is_heard_again),
-        cmocka_unit_test(a_peer_relearnt_under_another_index_is_answered_there),
-        cmocka_unit_test(after_a_suspend_everybody_is_a_stranger),
+        cmocka_unit_test(restarted_sender_is_accepted_after_handshake),
+        cmocka_unit_test(removed_and_readded_peer_can_reconnect),
+        cmocka_unit_test(readded_peer_is_reached_under_its_new_index),
+        cmocka_unit_test(suspend_resets_all_sessions),
         cmocka_unit_test(an_answer_to_a_question_from_before_a_suspend_does_not_count),
         cmocka_unit_test(the_largest_payload_fills_a_packet_exactly),
-        cmocka_unit_test(the_numbers_of_a_process_run_out_in_the_open),
-        cmocka_unit_test(a_node_is_not_its_own_peer_and_nobodys_twice),
-        cmocka_unit_test(what_is_sealed_for_a_key_of_small_order_nobody_opens),
+        cmocka_unit_test(sequence_exhaustion_is_reported),
+        cmocka_unit_test(own_and_duplicate_peers_are_rejected),
+        cmocka_unit_test(low_order_key_gives_no_public_secret),
         cmocka_unit_test(a_thousand_peers_are_found_by_id_and_by_index),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

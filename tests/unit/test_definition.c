@@ -1,4 +1,5 @@
-// test_definition.c - definitions survive the journey, and what breaks a bound does not.
+// test_definition.c - tests that job definitions round-trip through the codec and that out-of-range values
+// are rejected.
 #include "tests/unit/support_records.h"
 
 #include <setjmp.h>
@@ -107,7 +108,7 @@ static int decode_body(const struct buffer *body, struct arena *arena, struct de
 {
     uint8_t *exact = base_copy(body->data, body->size);
     int outcome = definition_decode(bytes_of(exact, body->size), arena, ret);
-    free(exact); // what was decoded must not point into it
+    free(exact); // the decoded definition must not point into the input
     return outcome;
 }
 
@@ -122,7 +123,7 @@ static bool is_accepted(const struct definition *definition)
         definition_encode(&decoded, &again);
         assert_true(bytes_equal(buffer_view(&body), buffer_view(&again)));
     } else {
-        assert_int_equal(decoded.life, 77); // a refusal writes nothing
+        assert_int_equal(decoded.life, 77); // a failed decode leaves the output untouched
     }
     buffer_deinit(&body);
     buffer_deinit(&again);
@@ -178,7 +179,7 @@ static void assert_same_policy(const struct definition *a, const struct definiti
     assert_string_equal(a->note, b->note);
 }
 
-static void every_field_survives(void **state)
+static void every_field_round_trips(void **state)
 {
     (void)state;
     struct definition definition = full_definition(), decoded;
@@ -203,7 +204,7 @@ static void every_field_survives(void **state)
     arena_deinit(&arena);
 }
 
-static void what_is_not_said_is_null(void **state)
+static void absent_fields_decode_as_null(void **state)
 {
     (void)state;
     struct definition definition = support_definition("quiet"), decoded;
@@ -220,7 +221,7 @@ static void what_is_not_said_is_null(void **state)
     arena_deinit(&arena);
 }
 
-static void lives_are_odd_and_versions_count_from_one(void **state)
+static void incarnations_are_odd_and_versions_start_at_one(void **state)
 {
     (void)state;
     struct definition definition = support_definition("job");
@@ -236,7 +237,7 @@ static void lives_are_odd_and_versions_count_from_one(void **state)
     assert_false(is_accepted(&definition));
 }
 
-static void stamps_end_with_the_calendar(void **state)
+static void stamps_beyond_the_maximum_time_are_refused(void **state)
 {
     (void)state;
     struct definition definition = support_definition("job");
@@ -249,7 +250,7 @@ static void stamps_end_with_the_calendar(void **state)
     assert_false(is_accepted(&definition));
 }
 
-static void names_are_names(void **state)
+static void invalid_names_are_refused(void **state)
 {
     (void)state;
     struct definition definition = support_definition("job");
@@ -273,7 +274,7 @@ static void names_are_names(void **state)
     assert_false(is_accepted(&definition));
 }
 
-static void a_zone_never_leads_out_of_its_directory(void **state)
+static void zone_name_cannot_escape_its_directory(void **state)
 {
     (void)state;
     static const char *const good[] = {"UTC", "local", "Etc/GMT+5", "America/Port-au-Prince", "a/b/c"};
@@ -297,7 +298,7 @@ static bool trigger_is_accepted(struct definition_trigger trigger)
     return is_accepted(&definition);
 }
 
-static void triggers_say_what_their_kind_needs(void **state)
+static void each_trigger_kind_has_required_fields(void **state)
 {
     (void)state;
     assert_true(
@@ -322,7 +323,7 @@ static void triggers_say_what_their_kind_needs(void **state)
     assert_false(trigger_is_accepted((struct definition_trigger){.kind = DEFINITION_NEWS}));
 }
 
-static void jobs_before_this_one_are_patterns_and_distinct(void **state)
+static void upstream_jobs_are_distinct_valid_patterns(void **state)
 {
     (void)state;
     const char *jobs[] = {"main/a", "*"};
@@ -338,7 +339,7 @@ static void jobs_before_this_one_are_patterns_and_distinct(void **state)
     assert_false(trigger_is_accepted(after));
 }
 
-static void an_event_is_the_only_input(void **state)
+static void event_input_excludes_standard_input(void **state)
 {
     (void)state;
     struct definition definition = support_definition("job");
@@ -382,7 +383,7 @@ static void periods_and_instants_have_a_range(void **state)
     assert_true(trigger_is_accepted(at));
     moments[2]++;
     assert_false(trigger_is_accepted(at));
-    moments[2] = 2; // the same twice
+    moments[2] = 2; // a duplicate instant
     assert_false(trigger_is_accepted(at));
     moments[2] = 0;
     assert_false(trigger_is_accepted(at));
@@ -411,7 +412,7 @@ static void spans_and_enumerations_have_a_range(void **state)
         offsetof(struct definition, guarantee), offsetof(struct definition, retry_times),
     };
     for (size_t i = 0; i < COUNT_OF(numbers); i++) {
-        struct definition definition = full_definition(); // has the highest of each
+        struct definition definition = full_definition(); // has the maximum value in each of these fields
         uint32_t value;
         memcpy(&value, (uint8_t *)&definition + numbers[i], sizeof value);
         value++;
@@ -431,12 +432,12 @@ static void there_is_exactly_one_command(void **state)
     assert_true(is_accepted(&definition));
     definition.shell = NULL;
     assert_false(is_accepted(&definition));
-    definition.argv = nothing; // a program without a name
+    definition.argv = nothing; // an empty program name
     definition.argument_count = 2;
     assert_false(is_accepted(&definition));
 }
 
-static void the_environment_cannot_lie_to_a_command(void **state)
+static void invalid_or_reserved_variables_are_refused(void **state)
 {
     (void)state;
     static const struct definition_pair bad[][2] = {
@@ -464,7 +465,8 @@ static void label_keys_are_distinct(void **state)
     assert_false(is_accepted(&definition));
 }
 
-// As many entries of every list as limits.h allows, each as small as it may be: the arena has room for it.
+// A definition with every list at its limits.h maximum and each entry as small as possible, which is the
+// worst case for the arena.
 struct dense {
     struct definition definition;
     struct definition_trigger triggers[LIMIT_TRIGGER_COUNT_MAX + 1];
@@ -529,28 +531,31 @@ static void full_lists_are_accepted_and_one_more_is_not(void **state)
     free(dense);
 }
 
-static void a_definition_has_a_size(void **state)
+static void definition_size_is_limited(void **state)
 {
     (void)state;
     struct definition definition = support_definition("job");
     struct buffer body = {0};
     definition_encode(&definition, &body);
-    size_t room = LIMIT_DEFINITION_SIZE_MAX - body.size - 5; // tag 2, length 3
+    size_t space =
+        LIMIT_DEFINITION_SIZE_MAX - body.size - 5; // the field's tag takes 2 bytes and its length 3
     buffer_deinit(&body);
     char *text = base_alloc(1, LIMIT_DEFINITION_SIZE_MAX);
-    memset(text, 'x', room);
+    memset(text, 'x', space);
     definition.standard_input = text;
     assert_true(is_accepted(&definition));
-    text[room] = 'x';
+    text[space] = 'x';
     assert_false(is_accepted(&definition));
     free(text);
 }
 
-// Two bytes of input make protobuf-c take a whole message each; the ceiling stops it.
+// Each empty message in the input makes protobuf-c allocate a full struct. The arena limit must stop this
+// amplification.
 static void a_bomb_of_empty_messages_is_refused(void **state)
 {
     (void)state;
-    static const uint8_t tags[][2] = {{0xa2, 0x01}, {0x92, 0x02}}; // fields 20 triggers, 34 environment
+    // Fields 20 (triggers) and 34 (environment)
+    static const uint8_t tags[][2] = {{0xa2, 0x01}, {0x92, 0x02}};
     for (size_t kind = 0; kind < COUNT_OF(tags); kind++) {
         struct buffer body = {0};
         struct arena arena = {0};
@@ -593,7 +598,7 @@ static bool same_schedule(const struct definition *a, const struct definition *b
     return hash_equal(&x, &y);
 }
 
-static void content_is_all_but_the_history(void **state)
+static void content_hash_ignores_version_metadata(void **state)
 {
     (void)state;
     struct definition a = full_definition(), b = a;
@@ -610,7 +615,7 @@ static void content_is_all_but_the_history(void **state)
     assert_false(same_content(&a, &b));
 }
 
-static void the_schedule_is_triggers_and_what_bends_the_calendar(void **state)
+static void schedule_hash_covers_triggers_and_modifiers(void **state)
 {
     (void)state;
     struct definition a = full_definition(), b = support_definition("other");
@@ -622,7 +627,7 @@ static void the_schedule_is_triggers_and_what_bends_the_calendar(void **state)
     b.not_before_ms = a.not_before_ms, b.not_after_ms = a.not_after_ms, b.due_count = a.due_count;
     b.blackouts = a.blackouts, b.blackout_count = a.blackout_count;
     b.spread = a.spread;
-    assert_true(same_schedule(&a, &b)); // catch-up, command and all the rest differ
+    assert_true(same_schedule(&a, &b)); // although catch-up, command and all other fields differ
     b.zone = "UTC";
     assert_false(same_schedule(&a, &b));
     b = a;
@@ -648,27 +653,27 @@ static void the_schedule_is_triggers_and_what_bends_the_calendar(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(every_field_survives),
-        cmocka_unit_test(what_is_not_said_is_null),
-        cmocka_unit_test(lives_are_odd_and_versions_count_from_one),
-        cmocka_unit_test(stamps_end_with_the_calendar),
-        cmocka_unit_test(names_are_names),
-        cmocka_unit_test(a_zone_never_leads_out_of_its_directory),
-        cmocka_unit_test(triggers_say_what_their_kind_needs),
-        cmocka_unit_test(jobs_before_this_one_are_patterns_and_distinct),
-        cmocka_unit_test(an_event_is_the_only_input),
+        cmocka_unit_test(every_field_round_trips),
+        cmocka_unit_test(absent_fields_decode_as_null),
+        cmocka_unit_test(incarnations_are_odd_and_versions_start_at_one),
+        cmocka_unit_test(stamps_beyond_the_maximum_time_are_refused),
+        cmocka_unit_test(invalid_names_are_refused),
+        cmocka_unit_test(zone_name_cannot_escape_its_directory),
+        cmocka_unit_test(each_trigger_kind_has_required_fields),
+        cmocka_unit_test(upstream_jobs_are_distinct_valid_patterns),
+        cmocka_unit_test(event_input_excludes_standard_input),
         cmocka_unit_test(a_blackout_has_a_length_and_one_beginning),
         cmocka_unit_test(periods_and_instants_have_a_range),
         cmocka_unit_test(spans_and_enumerations_have_a_range),
         cmocka_unit_test(there_is_exactly_one_command),
-        cmocka_unit_test(the_environment_cannot_lie_to_a_command),
+        cmocka_unit_test(invalid_or_reserved_variables_are_refused),
         cmocka_unit_test(label_keys_are_distinct),
         cmocka_unit_test(full_lists_are_accepted_and_one_more_is_not),
-        cmocka_unit_test(a_definition_has_a_size),
+        cmocka_unit_test(definition_size_is_limited),
         cmocka_unit_test(a_bomb_of_empty_messages_is_refused),
         cmocka_unit_test(fields_of_a_later_version_are_skipped),
-        cmocka_unit_test(content_is_all_but_the_history),
-        cmocka_unit_test(the_schedule_is_triggers_and_what_bends_the_calendar),
+        cmocka_unit_test(content_hash_ignores_version_metadata),
+        cmocka_unit_test(schedule_hash_covers_triggers_and_modifiers),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,4 +1,4 @@
-// test_definition_names.c - which user names and time zone rules a definition may contain.
+// test_definition_names.c - tests which user names and time zone rules a definition may contain.
 #include "tests/unit/support_records.h"
 
 #include <setjmp.h>

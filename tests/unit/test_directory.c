@@ -1,4 +1,4 @@
-// test_directory.c - who becomes a node, with which labels, and who does not.
+// test_directory.c - the node directory: admission, labels, revocation and convergence.
 #include "crdt/directory.h"
 #include "crdt/stamp.h"
 #include "tests/unit/support_nodes.h"
@@ -53,7 +53,7 @@ static int add(const struct support_envelope *envelope)
     return directory_add(&directory, &trust.log, buffer_view(&envelope->bytes));
 }
 
-static int take(struct support_envelope envelope)
+static int submit(struct support_envelope envelope)
 {
     int outcome = add(&envelope);
     support_envelope_deinit(&envelope);
@@ -66,7 +66,7 @@ static const struct directory_node *node(uint8_t number)
     return directory_find(&directory, &id);
 }
 
-// A fleet whose first node has its record from Alice.
+// Creates a fleet with one node, whose node record is signed by Alice.
 static int setup(void **state)
 {
     (void)state;
@@ -100,9 +100,9 @@ static struct support_envelope invited(const struct invite *invite)
     return envelope;
 }
 
-// --- the way in --------------------------------------------------------------
+// --- admission ---------------------------------------------------------------
 
-static void an_operator_s_node_record_makes_a_node(void **state)
+static void node_record_adds_a_node(void **state)
 {
     (void)state;
     assert_string_equal(node(FIRST)->name, "node-100");
@@ -115,7 +115,7 @@ static void an_operator_s_node_record_makes_a_node(void **state)
     assert_int_equal(add(&first_node), DIRECTORY_KNOWN);
 }
 
-static void an_invite_and_its_redeemer_make_a_node(void **state)
+static void invite_and_admission_add_a_node(void **state)
 {
     (void)state;
     struct invite invite = an_invite(FIRST);
@@ -124,10 +124,10 @@ static void an_invite_and_its_redeemer_make_a_node(void **state)
     struct support_envelope admitted = support_sign_admission(&first, &admission);
     assert_int_equal(add(&admitted), 0);
     assert_string_equal(node(SECOND)->name, "gateway");
-    assert_string_equal(labels_find(&node(SECOND)->labels, "site"), "berlin"); // the invite's, not its own
+    assert_string_equal(labels_find(&node(SECOND)->labels, "site"), "berlin"); // labels come from the invite
     assert_int_equal(node(SECOND)->salt[0], SECOND);
     assert_false(node(SECOND)->has_keys);
-    assert_int_equal(take(support_sign_keys(&second, &admitted.id, 1)), 0);
+    assert_int_equal(submit(support_sign_keys(&second, &admitted.id, 1)), 0);
     assert_true(node(SECOND)->has_keys);
     support_envelope_deinit(&envelope);
     support_envelope_deinit(&admitted);
@@ -142,17 +142,17 @@ static int admit(const struct invite *invite, const struct admission *wanted,
     struct admission admission = *wanted;
     admission.invite = envelope.id.hash;
     support_envelope_deinit(&envelope);
-    return take(support_sign_admission(by, &admission));
+    return submit(support_sign_admission(by, &admission));
 }
 
-static void an_admission_keeps_to_its_invite(void **state)
+static void admission_must_satisfy_its_invite(void **state)
 {
     (void)state;
     struct invite invite = an_invite(FIRST);
     struct support_envelope unused = {0};
     struct admission good = an_admission(&unused, 0, SECOND), bad;
 
-    assert_int_equal(take(support_sign_admission(&first, &good)), DIRECTORY_INVITE_UNKNOWN);
+    assert_int_equal(submit(support_sign_admission(&first, &good)), DIRECTORY_INVITE_UNKNOWN);
     bad = good;
     bad.use = 2;
     assert_int_equal(admit(&invite, &bad, &first), DIRECTORY_NO_SUCH_USE);
@@ -167,48 +167,50 @@ static void an_admission_keeps_to_its_invite(void **state)
     assert_string_equal(node(SECOND)->name, "edge-7");
 }
 
-static void only_the_redeemer_of_an_invite_admits(void **state)
+static void only_the_node_named_in_the_invite_admits(void **state)
 {
     (void)state;
     struct invite invite = an_invite(FIRST), other = an_invite(SECOND);
     struct support_envelope unused = {0};
     struct admission into_second = an_admission(&unused, 0, SECOND),
                      into_third = an_admission(&unused, 0, THIRD);
-    assert_int_equal(admit(&invite, &into_second, &second), DIRECTORY_NODE_UNKNOWN); // admits itself
+    // A node cannot admit itself
+    assert_int_equal(admit(&invite, &into_second, &second), DIRECTORY_NODE_UNKNOWN);
     assert_int_equal(admit(&invite, &into_second, &first), 0);
     into_third.use = 1;
     assert_int_equal(admit(&invite, &into_third, &second), DIRECTORY_NOT_REDEEMER);
     assert_int_equal(admit(&other, &into_third, &first), DIRECTORY_NOT_REDEEMER);
     assert_int_equal(admit(&other, &into_third, &second), 0);
-    assert_int_equal(admit(&invite, &into_third, &alice), DIRECTORY_NODE_UNKNOWN); // an operator is no node
+    // An operator key cannot sign admissions
+    assert_int_equal(admit(&invite, &into_third, &alice), DIRECTORY_NODE_UNKNOWN);
 }
 
-static void an_invite_is_an_operator_s_and_within_its_scope(void **state)
+static void invite_needs_an_operator_with_matching_scope(void **state)
 {
     (void)state;
     static const char *const all[] = {"*"}, *const actions[] = {"define"};
     struct scope scope = {all, 1, berlin, all, 1, all, 1};
     struct envelope_signer carol = support_signer(&trust.fleet, SUPPORT_CAROL);
     struct invite invite = an_invite(FIRST);
-    assert_int_equal(take(support_sign_invite(&carol, &invite)), DIRECTORY_SIGNER_UNKNOWN);
-    assert_int_equal(take(support_sign_invite(&first, &invite)), DIRECTORY_SIGNER_UNKNOWN);
+    assert_int_equal(submit(support_sign_invite(&carol, &invite)), DIRECTORY_SIGNER_UNKNOWN);
+    assert_int_equal(submit(support_sign_invite(&first, &invite)), DIRECTORY_SIGNER_UNKNOWN);
     support_trust_entry(&trust, support_operator(SUPPORT_CAROL, &scope), NULL);
     invite.authority_number = 4;
-    assert_int_equal(take(support_sign_invite(&carol, &invite)), DIRECTORY_LOG_BEHIND);
+    assert_int_equal(submit(support_sign_invite(&carol, &invite)), DIRECTORY_LOG_BEHIND);
     invite.authority_number = 3;
     invite.labels = munich;
-    assert_int_equal(take(support_sign_invite(&carol, &invite)), DIRECTORY_OUT_OF_SCOPE);
+    assert_int_equal(submit(support_sign_invite(&carol, &invite)), DIRECTORY_OUT_OF_SCOPE);
     invite.labels = berlin;
-    assert_int_equal(take(support_sign_invite(&carol, &invite)), 0);
+    assert_int_equal(submit(support_sign_invite(&carol, &invite)), 0);
     scope.actions = actions;
     support_trust_entry(&trust, support_operator(SUPPORT_CAROL, &scope), NULL);
     invite.authority_number = 4;
-    assert_int_equal(take(support_sign_invite(&carol, &invite)), DIRECTORY_OUT_OF_SCOPE);
+    assert_int_equal(submit(support_sign_invite(&carol, &invite)), DIRECTORY_OUT_OF_SCOPE);
 }
 
-// --- attack 13 ---------------------------------------------------------------
+// --- key binding attacks -----------------------------------------------------
 
-static void keys_bind_only_to_one_s_own_admission(void **state)
+static void keys_record_must_refer_to_own_admission(void **state)
 {
     (void)state;
     struct invite invite = an_invite(FIRST);
@@ -218,21 +220,21 @@ static void keys_bind_only_to_one_s_own_admission(void **state)
     struct support_envelope their_admission = support_sign_admission(&first, &theirs);
     assert_int_equal(add(&my_admission), 0);
     assert_int_equal(add(&their_admission), 0);
-    // Somebody else's admission with my key, and the first node's record with my key.
-    assert_int_equal(take(support_sign_keys(&second, &their_admission.id, 1)), DIRECTORY_NOT_YOURS);
-    assert_int_equal(take(support_sign_keys(&second, &first_node.id, 1)), DIRECTORY_NOT_YOURS);
-    assert_int_equal(take(support_sign_keys(&second, &envelope.id, 1)), DIRECTORY_NOT_YOURS);
-    assert_int_equal(take(support_sign_keys(&second, &(struct record_id){{{7}}}, 1)),
+    // The second node's keys record refers to records that did not admit it.
+    assert_int_equal(submit(support_sign_keys(&second, &their_admission.id, 1)), DIRECTORY_WRONG_NODE);
+    assert_int_equal(submit(support_sign_keys(&second, &first_node.id, 1)), DIRECTORY_WRONG_NODE);
+    assert_int_equal(submit(support_sign_keys(&second, &envelope.id, 1)), DIRECTORY_WRONG_NODE);
+    assert_int_equal(submit(support_sign_keys(&second, &(struct record_id){{{7}}}, 1)),
                      DIRECTORY_ADMISSION_UNKNOWN);
-    // My admission with somebody else's key: signed by me in their name.
+    // The second node signs a keys record but puts the third node's id in the header.
     struct support_envelope forged = support_sign_keys(&second, &their_admission.id, 1);
     struct node_id third = support_id(THIRD);
     memcpy(forged.bytes.data + 2, third.b, sizeof third.b);
     assert_int_equal(add(&forged), DIRECTORY_FORGED);
-    // Keys signed by one who is no node, or by an operator.
+    // Keys records signed by an unknown key or by an operator are rejected.
     struct envelope_signer fourth = support_signer(&trust.fleet, FOURTH);
-    assert_int_equal(take(support_sign_keys(&fourth, &my_admission.id, 1)), DIRECTORY_NODE_UNKNOWN);
-    assert_int_equal(take(support_sign_keys(&alice, &my_admission.id, 1)), DIRECTORY_NODE_UNKNOWN);
+    assert_int_equal(submit(support_sign_keys(&fourth, &my_admission.id, 1)), DIRECTORY_NODE_UNKNOWN);
+    assert_int_equal(submit(support_sign_keys(&alice, &my_admission.id, 1)), DIRECTORY_NODE_UNKNOWN);
     assert_false(node(SECOND)->has_keys);
     assert_false(node(THIRD)->has_keys);
     support_envelope_deinit(&forged);
@@ -241,7 +243,7 @@ static void keys_bind_only_to_one_s_own_admission(void **state)
     support_envelope_deinit(&their_admission);
 }
 
-static void another_s_admission_of_my_key_does_not_relabel_me(void **state)
+static void second_admission_does_not_relabel_a_node(void **state)
 {
     (void)state;
     struct invite invite = an_invite(FIRST), rogue = an_invite(SECOND);
@@ -251,13 +253,14 @@ static void another_s_admission_of_my_key_does_not_relabel_me(void **state)
                      third_in = an_admission(&envelope, 1, THIRD);
     struct support_envelope admitted = support_sign_admission(&first, &third_in);
     struct envelope_signer third = support_signer(&trust.fleet, THIRD);
-    assert_int_equal(take(support_sign_admission(&first, &second_in)), 0);
+    assert_int_equal(submit(support_sign_admission(&first, &second_in)), 0);
     assert_int_equal(add(&admitted), 0);
-    assert_int_equal(take(support_sign_keys(&third, &admitted.id, 1)), 0);
-    for (uint32_t use = 0; use < 2; use++) { // one of these may have the lower record id
+    assert_int_equal(submit(support_sign_keys(&third, &admitted.id, 1)), 0);
+    for (uint32_t use = 0; use < 2; use++) { // two tries, so that one may have a lower record id
         struct admission capture = an_admission(&rogue_envelope, use, THIRD);
-        assert_int_equal(take(support_sign_admission(&second, &capture)), 0);
-        assert_string_equal(labels_find(&node(THIRD)->labels, "site"), "berlin"); // what its keys name
+        assert_int_equal(submit(support_sign_admission(&second, &capture)), 0);
+        // The admission named in the keys record wins
+        assert_string_equal(labels_find(&node(THIRD)->labels, "site"), "berlin");
     }
     support_envelope_deinit(&envelope);
     support_envelope_deinit(&rogue_envelope);
@@ -287,9 +290,9 @@ static void newer_keys_replace_older_ones(void **state)
     assert_int_equal(add(&newer), 0);
     assert_int_equal(node(FIRST)->keys->body.keys.serial, 5);
     assert_int_equal(node(FIRST)->datagram_key.b[5], 5);
-    assert_true(directory_take_dropped(&directory, &id));
+    assert_true(directory_pop_dropped(&directory, &id));
     assert_true(hash_equal(&id.hash, &first_keys.id.hash));
-    assert_false(directory_take_dropped(&directory, &id));
+    assert_false(directory_pop_dropped(&directory, &id));
     assert_int_equal(add(&first_keys), DIRECTORY_OUTDATED);
     assert_int_equal(node(FIRST)->keys->body.keys.serial, 5);
     assert_int_equal(directory.records.count, 2);
@@ -302,13 +305,13 @@ static void the_node_record_with_the_highest_serial_beats_the_admission(void **s
     struct invite invite = an_invite(FIRST);
     struct support_envelope envelope = invited(&invite);
     struct admission admission = an_admission(&envelope, 0, SECOND);
-    assert_int_equal(take(support_sign_node(&alice, SECOND, NULL, 7, 2)), 0);
-    assert_int_equal(take(support_sign_admission(&first, &admission)), 0);
+    assert_int_equal(submit(support_sign_node(&alice, SECOND, NULL, 7, 2)), 0);
+    assert_int_equal(submit(support_sign_admission(&first, &admission)), 0);
     assert_int_equal(node(SECOND)->serial, 7);
     assert_int_equal(node(SECOND)->labels.count, 0);
-    assert_int_equal(take(support_sign_node(&alice, SECOND, &munich, 3, 2)), 0);
+    assert_int_equal(submit(support_sign_node(&alice, SECOND, &munich, 3, 2)), 0);
     assert_int_equal(node(SECOND)->serial, 7);
-    assert_int_equal(take(support_sign_node(&alice, SECOND, &munich, 8, 2)), 0);
+    assert_int_equal(submit(support_sign_node(&alice, SECOND, &munich, 8, 2)), 0);
     assert_string_equal(labels_find(&node(SECOND)->labels, "site"), "munich");
     support_envelope_deinit(&envelope);
 }
@@ -322,21 +325,23 @@ static void a_scoped_operator_relabels_only_nodes_within_its_labels(void **state
     struct scope scope = {all, 1, berlin, all, 1, all, 1};
     support_trust_entry(&trust, support_operator(SUPPORT_CAROL, &scope), NULL);
     struct envelope_signer carol = support_signer(&trust.fleet, SUPPORT_CAROL);
-    // New labels outside; then old labels outside: Carol pulls Munich's node over to Berlin.
-    assert_int_equal(take(support_sign_node(&carol, FIRST, &munich, 2, 3)), DIRECTORY_OUT_OF_SCOPE);
-    assert_int_equal(take(support_sign_node(&carol, FIRST, &berlin, 2, 3)), 0); // kept, not in force
+    // First the new labels are outside Carol's scope; then the old ones are, as she moves a Munich node to
+    // Berlin.
+    assert_int_equal(submit(support_sign_node(&carol, FIRST, &munich, 2, 3)), DIRECTORY_OUT_OF_SCOPE);
+    assert_int_equal(submit(support_sign_node(&carol, FIRST, &berlin, 2, 3)),
+                     0); // stored, but without effect
     assert_string_equal(labels_find(&node(FIRST)->labels, "site"), "munich");
     assert_int_equal(node(FIRST)->serial, 1);
-    // Alice moves it; from then on Carol may.
-    assert_int_equal(take(support_sign_node(&alice, FIRST, &berlin, 3, 3)), 0);
-    assert_int_equal(take(support_sign_node(&carol, FIRST, &both, 4, 3)), 0);
+    // After Alice moves the node to Berlin, Carol may relabel it.
+    assert_int_equal(submit(support_sign_node(&alice, FIRST, &berlin, 3, 3)), 0);
+    assert_int_equal(submit(support_sign_node(&carol, FIRST, &both, 4, 3)), 0);
     assert_string_equal(labels_find(&node(FIRST)->labels, "role"), "gateway");
     assert_int_equal(node(FIRST)->serial, 4);
 }
 
 // --- conflicts and revocation ------------------------------------------------
 
-static void one_use_admits_one_node_whatever_comes_first(void **state)
+static void one_invite_use_admits_one_node_in_any_order(void **state)
 {
     (void)state;
     struct invite invite = an_invite(FIRST);
@@ -350,13 +355,13 @@ static void one_use_admits_one_node_whatever_comes_first(void **state)
     struct envelope_signer lost = support_signer(&trust.fleet, loser_node);
 
     assert_int_equal(add(loser), 0);
-    assert_int_equal(take(support_sign_keys(&lost, &loser->id, 1)), 0);
+    assert_int_equal(submit(support_sign_keys(&lost, &loser->id, 1)), 0);
     assert_non_null(node(loser_node));
     assert_int_equal(add(winner), 0);
     assert_non_null(node(winner_node));
-    assert_null(node(loser_node)); // gone, with all that rested on it
+    assert_null(node(loser_node)); // removed, along with the records that depended on its admission
     assert_int_equal(add(loser), DIRECTORY_KNOWN);
-    struct directory fresh; // the other way round
+    struct directory fresh; // receives the two admissions in the opposite order
     directory_init(&fresh);
     const struct support_envelope *order[] = {&first_node, &first_keys, &envelope, winner};
     for (size_t i = 0; i < COUNT_OF(order); i++)
@@ -382,32 +387,33 @@ static void revoke(uint8_t number, const struct record_id *const *kept, size_t c
     directory_recheck(&directory, &trust.log);
 }
 
-static void what_a_revoked_operator_let_in_before_stays(void **state)
+static void listed_admissions_survive_operator_revocation(void **state)
 {
     (void)state;
     struct invite invite = an_invite(FIRST);
     struct support_envelope envelope = invited(&invite);
     struct admission early = an_admission(&envelope, 0, SECOND), late = an_admission(&envelope, 1, THIRD);
-    assert_int_equal(take(support_sign_admission(&first, &early)), 0);
+    assert_int_equal(submit(support_sign_admission(&first, &early)), 0);
     const struct record_id early_id = node(SECOND)->record;
     revoke(SUPPORT_ALICE, (const struct record_id *[]){&first_node.id, &envelope.id, &early_id}, 3);
-    assert_non_null(node(FIRST)); // by her node record
+    assert_non_null(node(FIRST)); // Alice's node record is listed in the revocation
     assert_non_null(node(SECOND));
-    assert_int_equal(take(support_sign_admission(&first, &late)), DIRECTORY_VOID); // dated before it
-    assert_int_equal(take(support_sign_node(&alice, FOURTH, NULL, 1, 2)), DIRECTORY_VOID);
-    assert_int_equal(take(support_sign_node(&alice, SECOND, &munich, 9, 2)), DIRECTORY_VOID);
+    // Rejected although dated before the revocation
+    assert_int_equal(submit(support_sign_admission(&first, &late)), DIRECTORY_VOID);
+    assert_int_equal(submit(support_sign_node(&alice, FOURTH, NULL, 1, 2)), DIRECTORY_VOID);
+    assert_int_equal(submit(support_sign_node(&alice, SECOND, &munich, 9, 2)), DIRECTORY_VOID);
     assert_string_equal(labels_find(&node(SECOND)->labels, "site"), "berlin");
     support_envelope_deinit(&envelope);
 }
 
-static void a_revoked_node_is_marked_and_admits_nobody_further(void **state)
+static void revoked_node_is_flagged_and_cannot_admit(void **state)
 {
     (void)state;
     struct invite invite = an_invite(FIRST);
     struct support_envelope envelope = invited(&invite);
     struct admission early = an_admission(&envelope, 0, SECOND), late = an_admission(&envelope, 1, THIRD);
-    assert_int_equal(take(support_sign_admission(&first, &early)), 0);
-    assert_int_equal(take(support_sign_admission(&first, &late)), 0);
+    assert_int_equal(submit(support_sign_admission(&first, &early)), 0);
+    assert_int_equal(submit(support_sign_admission(&first, &late)), 0);
     assert_false(node(FIRST)->is_revoked);
     const struct record_id early_id = node(SECOND)->record;
     revoke(FIRST, (const struct record_id *[]){&early_id}, 1);
@@ -418,19 +424,20 @@ static void a_revoked_node_is_marked_and_admits_nobody_further(void **state)
     support_envelope_deinit(&envelope);
 }
 
-static void what_rests_on_a_voided_admission_falls_and_comes_back_with_a_new_one(void **state)
+static void dependent_nodes_are_removed_and_restored_with_inviter(void **state)
 {
     (void)state;
     struct invite invite = an_invite(FIRST), second_s = an_invite(SECOND);
     struct support_envelope envelope = invited(&invite), second_envelope = invited(&second_s);
     struct admission late = an_admission(&envelope, 0, SECOND),
                      below = an_admission(&second_envelope, 0, THIRD);
-    assert_int_equal(take(support_sign_admission(&first, &late)), 0);
-    assert_int_equal(take(support_sign_admission(&second, &below)), 0);
+    assert_int_equal(submit(support_sign_admission(&first, &late)), 0);
+    assert_int_equal(submit(support_sign_admission(&second, &below)), 0);
     revoke(FIRST, NULL, 0);
     assert_null(node(SECOND));
     assert_null(node(THIRD));
-    assert_int_equal(take(support_sign_node(&alice, SECOND, &berlin, 1, 3)), 0); // re-signed
+    // An operator adds the node again
+    assert_int_equal(submit(support_sign_node(&alice, SECOND, &berlin, 1, 3)), 0);
     assert_non_null(node(SECOND));
     assert_non_null(node(THIRD));
     support_envelope_deinit(&envelope);
@@ -441,7 +448,7 @@ static void what_rests_on_a_voided_admission_falls_and_comes_back_with_a_new_one
 
 enum { CHAIN = 12 };
 
-// Each node admits the next: the records of a chain, in order.
+// Signs the records of a chain in which each node admits the next. Returns their count.
 static size_t sign_chain(struct support_envelope *records)
 {
     size_t count = 0;
@@ -452,7 +459,7 @@ static size_t sign_chain(struct support_envelope *records)
         struct invite invite = an_invite(by);
         records[count] = support_sign_invite(&alice, &invite);
         struct admission admission = an_admission(&records[count], 0, next);
-        admission.at_ms -= 1000 * i; // later joiners have slower clocks
+        admission.at_ms -= 1000 * i; // later admissions get earlier timestamps
         records[count + 1] = support_sign_admission(&redeemer, &admission);
         records[count + 2] = support_sign_keys(&joiner, &records[count + 1].id, 1);
         count += 3;
@@ -497,7 +504,7 @@ static void any_order_ends_in_the_same_directory(void **state)
         struct hash got = directory_fingerprint(&other);
         assert_true(hash_equal(&expected, &got));
         assert_int_equal(other.nodes.count, CHAIN + 1);
-        directory_recheck(&other, &trust.log); // changes nothing
+        directory_recheck(&other, &trust.log); // must change nothing
         got = directory_fingerprint(&other);
         assert_true(hash_equal(&expected, &got));
         directory_deinit(&other);
@@ -506,7 +513,7 @@ static void any_order_ends_in_the_same_directory(void **state)
         support_envelope_deinit(&records[i]);
 }
 
-// As a caller has to: the refused ones again when others have gone in. Returns how many hold.
+// Restores the records, retrying rejected ones until none is added. Returns how many were restored.
 static size_t restore_all(struct directory *into, const struct bytes *envelopes, size_t count)
 {
     size_t restored = 0;
@@ -526,7 +533,7 @@ static void a_directory_is_restored_from_its_records_in_any_order(void **state)
     size_t count = sign_chain(records), stored_count = 0;
     for (size_t i = 0; i < count; i++)
         assert_int_equal(add(&records[i]), 0);
-    for (size_t i = count; i-- > 0;) // the worst order
+    for (size_t i = count; i-- > 0;) // reverse order, so that every prerequisite comes late
         stored[stored_count++] = buffer_view(&records[i].bytes);
     stored[stored_count++] = buffer_view(&first_keys.bytes);
     stored[stored_count++] = buffer_view(&first_node.bytes);
@@ -541,7 +548,7 @@ static void a_directory_is_restored_from_its_records_in_any_order(void **state)
         support_envelope_deinit(&records[i]);
 }
 
-static void a_proof_is_enough_for_a_stranger(void **state)
+static void proof_is_sufficient_for_an_empty_directory(void **state)
 {
     (void)state;
     struct support_envelope records[3 * CHAIN];
@@ -554,14 +561,14 @@ static void a_proof_is_enough_for_a_stranger(void **state)
     struct directory stranger;
     directory_init(&stranger);
     directory_prove(&directory, &last, &proof);
-    while (record_queue_take(&proof, &id)) {
+    while (record_queue_pop(&proof, &id)) {
         const struct directory_record *record = directory_find_record(&directory, &id);
         assert_int_equal(directory_add(&stranger, &trust.log, directory_record_bytes(record)), 0);
     }
     const struct directory_node *proved = directory_find(&stranger, &last);
     assert_non_null(proved);
     assert_true(proved->has_keys);
-    assert_int_equal(stranger.nodes.count, 6); // it and those before it, nobody after
+    assert_int_equal(stranger.nodes.count, 6); // the node and its chain of inviters, but no later nodes
     record_queue_deinit(&proof);
     directory_deinit(&stranger);
     for (size_t i = 0; i < count; i++)
@@ -595,24 +602,24 @@ static void nodes_are_walked_in_id_order_and_records_are_listed(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST(an_operator_s_node_record_makes_a_node),
-        TEST(an_invite_and_its_redeemer_make_a_node),
-        TEST(an_admission_keeps_to_its_invite),
-        TEST(only_the_redeemer_of_an_invite_admits),
-        TEST(an_invite_is_an_operator_s_and_within_its_scope),
-        TEST(keys_bind_only_to_one_s_own_admission),
-        TEST(another_s_admission_of_my_key_does_not_relabel_me),
+        TEST(node_record_adds_a_node),
+        TEST(invite_and_admission_add_a_node),
+        TEST(admission_must_satisfy_its_invite),
+        TEST(only_the_node_named_in_the_invite_admits),
+        TEST(invite_needs_an_operator_with_matching_scope),
+        TEST(keys_record_must_refer_to_own_admission),
+        TEST(second_admission_does_not_relabel_a_node),
         TEST(every_flipped_bit_of_keys_is_refused),
         TEST(newer_keys_replace_older_ones),
         TEST(the_node_record_with_the_highest_serial_beats_the_admission),
         TEST(a_scoped_operator_relabels_only_nodes_within_its_labels),
-        TEST(one_use_admits_one_node_whatever_comes_first),
-        TEST(what_a_revoked_operator_let_in_before_stays),
-        TEST(a_revoked_node_is_marked_and_admits_nobody_further),
-        TEST(what_rests_on_a_voided_admission_falls_and_comes_back_with_a_new_one),
+        TEST(one_invite_use_admits_one_node_in_any_order),
+        TEST(listed_admissions_survive_operator_revocation),
+        TEST(revoked_node_is_flagged_and_cannot_admit),
+        TEST(dependent_nodes_are_removed_and_restored_with_inviter),
         TEST(any_order_ends_in_the_same_directory),
         TEST(a_directory_is_restored_from_its_records_in_any_order),
-        TEST(a_proof_is_enough_for_a_stranger),
+        TEST(proof_is_sufficient_for_an_empty_directory),
         TEST(nodes_are_walked_in_id_order_and_records_are_listed),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,4 +1,5 @@
-// test_discipline.c - the queue in virtual time against the textbook: worked examples, and random workloads.
+// test_discipline.c - queue disciplines compared with a textbook scheduler, on worked examples and random
+// workloads.
 #include "node/core/queue/discipline.h"
 
 #include <setjmp.h>
@@ -21,7 +22,7 @@ static const struct discipline *const DISCIPLINES[] = {
     [TEXTBOOK_WEIGHTED] = &weighted_discipline,
 };
 
-// --- a workload through the queue, which is asked only when something came or ended, or at its look_ms ---
+// --- driving the queue, which is polled only on arrivals, completions and its own deadline ---
 
 struct drive {
     const struct textbook_workload *load;
@@ -46,21 +47,21 @@ static int ticks_in(uint64_t span_ms)
     return (int)(span_ms / TICK_MS);
 }
 
-static void let_come(struct drive *drive)
+static void add_arrival(struct drive *drive)
 {
-    static const enum definition_preemptible SAID[] = {DEFINITION_PREEMPTIBLE_DEFAULT,
-                                                       DEFINITION_PREEMPTIBLE_YES, DEFINITION_PREEMPTIBLE_NO};
+    static const enum definition_preemptible PREEMPTIBLE[] = {
+        DEFINITION_PREEMPTIBLE_DEFAULT, DEFINITION_PREEMPTIBLE_YES, DEFINITION_PREEMPTIBLE_NO};
     const struct textbook_job *job = &drive->load->jobs[drive->come_count];
     const struct resources_item items[] = {{RESOURCES_SLOTS, 1 + (uint64_t)job->extra_slots},
                                            {RESOURCES_MEMORY, (uint64_t)job->memory}};
-    const struct queue_wish wish = {.came_ms = (int64_t)drive->now_ms,
-                                    .length_ms = (uint64_t)job->burst * TICK_MS,
-                                    .priority = (uint8_t)job->priority,
-                                    .preemptible = SAID[job->consent]};
+    const struct queue_params params = {.due_ms = (int64_t)drive->now_ms,
+                                        .length_ms = (uint64_t)job->burst * TICK_MS,
+                                        .priority = (uint8_t)job->priority,
+                                        .preemptible = PREEMPTIBLE[job->consent]};
     const struct resources demand = {items, job->memory ? 2 : job->extra_slots ? 1 : 0};
     struct run *run = &drive->runs[drive->come_count++];
-    *run = (struct run){.left_ms = wish.length_ms};
-    queue_add(&drive->queue, &wish, &demand, drive->now_ms)->owner = run;
+    *run = (struct run){.left_ms = params.length_ms};
+    queue_add(&drive->queue, &params, &demand, drive->now_ms)->owner = run;
 }
 
 static void make_moves(struct drive *drive)
@@ -91,7 +92,7 @@ static void end_run(struct drive *drive, struct queue_entry *entry)
     struct textbook_times *times = &drive->outcome->of[run - drive->runs];
     times->waiting = ticks_in(queue_entry_spent_ms(entry, QUEUE_WAITING, drive->now_ms) +
                               queue_entry_spent_ms(entry, QUEUE_FROZEN, drive->now_ms));
-    times->turnaround = ticks_in(drive->now_ms - (uint64_t)entry->wish.came_ms);
+    times->turnaround = ticks_in(drive->now_ms - (uint64_t)entry->params.due_ms);
     if (run->foreseen_end_ms)
         assert_int_equal(run->foreseen_end_ms, drive->now_ms);
     if (run->foreseen_start_ms)
@@ -103,7 +104,7 @@ static void end_run(struct drive *drive, struct queue_entry *entry)
 static void pass_time(struct drive *drive)
 {
     struct queue *queue = &drive->queue;
-    uint64_t next_ms = queue->look_ms;
+    uint64_t next_ms = queue->next_move_ms;
     if (drive->come_count < drive->load->count)
         next_ms = MIN_OF(next_ms, ms_of(drive->load->jobs[drive->come_count].arrival));
     for (size_t i = 0; i < queue->running_count; i++)
@@ -115,7 +116,7 @@ static void pass_time(struct drive *drive)
             end_run(drive, queue->running[i]);
 }
 
-static void foresee(struct drive *drive)
+static void predict(struct drive *drive)
 {
     struct forecast forecast;
     forecast_init(&forecast, &drive->queue, drive->now_ms);
@@ -130,8 +131,9 @@ static void foresee(struct drive *drive)
     forecast_deinit(&forecast);
 }
 
-// With `foresees`, a forecast is made after the last arrival, and each run has to keep to it.
-static void drive_queue(const struct textbook_workload *load, bool foresees, struct textbook_outcome *outcome)
+// Runs a workload through the queue. With `predicts`, also checks each run against a forecast made after the
+// last arrival.
+static void drive_queue(const struct textbook_workload *load, bool predicts, struct textbook_outcome *outcome)
 {
     const struct resources_item items[] = {{RESOURCES_SLOTS, (uint64_t)load->slots},
                                            {RESOURCES_MEMORY, (uint64_t)load->memory}};
@@ -142,20 +144,20 @@ static void drive_queue(const struct textbook_workload *load, bool foresees, str
     queue_set_discipline(&drive.queue, &choice, 0);
     while (drive.done_count < load->count) {
         make_moves(&drive);
-        if (foresees && drive.come_count == load->count) {
-            foresee(&drive);
-            foresees = false;
+        if (predicts && drive.come_count == load->count) {
+            predict(&drive);
+            predicts = false;
         }
         pass_time(&drive);
         while (drive.come_count < load->count && ms_of(load->jobs[drive.come_count].arrival) == drive.now_ms)
-            let_come(&drive);
+            add_arrival(&drive);
     }
-    if (load->rule != TEXTBOOK_ROUND_ROBIN) // none was frozen only to be thawed at once
+    if (load->rule != TEXTBOOK_ROUND_ROBIN) // no run may be frozen and thawed at the same instant
         assert_int_equal(drive.freeze_count, outcome->turn_count - load->count);
     queue_deinit(&drive.queue);
 }
 
-// --- worked examples; the jobs are called A, B, C ... as they come ---
+// --- worked examples; jobs are named A, B, C ... in order of arrival ---
 
 struct row {
     int arrival, burst, priority;
@@ -176,9 +178,10 @@ static void assert_table(const struct textbook_outcome *outcome, const struct ro
     }
 }
 
-// `gantt` says who gets a slot when. It and the table are worked by hand: they test the textbook as well.
-static void work(struct textbook_workload load, enum textbook_consent consent, const struct row *rows,
-                 const char *gantt)
+// Checks both the queue and the textbook scheduler against a hand-computed example. `gantt` lists which job
+// gets a slot at which tick.
+static void check(struct textbook_workload load, enum textbook_consent consent, const struct row *rows,
+                  const char *gantt)
 {
     struct textbook_outcome outcome;
     load.slots = MAX_OF(load.slots, 1);
@@ -197,7 +200,7 @@ static void work(struct textbook_workload load, enum textbook_consent consent, c
 // clang-format off
 static void fifo_lets_short_jobs_wait_behind_a_long_one(void **state)
 {
-    //                                  comes takes priority  waits turnaround memory
+    //                                arrival burst priority  waits turnaround memory
     static const struct row CONVOY[] = {{0,   24,   0,        0,    24,        0},
                                         {0,   3,    0,        24,   27,        0},
                                         {0,   3,    0,        27,   30,        0}, {0}};
@@ -205,13 +208,13 @@ static void fifo_lets_short_jobs_wait_behind_a_long_one(void **state)
                                         {0,   3,    0,        3,    6,         0},
                                         {0,   24,   0,        6,    30,        0}, {0}};
     (void)state;
-    work(RULE(FIFO, .span = 0), TEXTBOOK_UNSAID, CONVOY, "A0 B24 C27");
-    work(RULE(FIFO, .span = 0), TEXTBOOK_UNSAID, LUCKY, "A0 B3 C6");
+    check(RULE(FIFO, .span = 0), TEXTBOOK_DEFAULT, CONVOY, "A0 B24 C27");
+    check(RULE(FIFO, .span = 0), TEXTBOOK_DEFAULT, LUCKY, "A0 B3 C6");
 }
 
-static void sjf_takes_the_shortest_of_those_that_are_there(void **state)
+static void sjf_picks_the_shortest_waiting_job(void **state)
 {
-    //                                   comes takes priority  waits turnaround memory
+    //                                 arrival burst priority  waits turnaround memory
     static const struct row AT_ONCE[] = {{0,   6,    0,        3,    9,         0},
                                          {0,   8,    0,        16,   24,        0},
                                          {0,   7,    0,        9,    16,        0},
@@ -222,13 +225,13 @@ static void sjf_takes_the_shortest_of_those_that_are_there(void **state)
                                          {6,   5,    0,        9,    14,        0},
                                          {8,   2,    0,        1,    3,         0}, {0}};
     (void)state;
-    work(RULE(SJF, .span = 0), TEXTBOOK_UNSAID, AT_ONCE, "D0 A3 C9 B16");
-    work(RULE(SJF, .span = 0), TEXTBOOK_MAY_PREEMPT, SPREAD, "A0 B3 E9 C11 D15");
+    check(RULE(SJF, .span = 0), TEXTBOOK_DEFAULT, AT_ONCE, "D0 A3 C9 B16");
+    check(RULE(SJF, .span = 0), TEXTBOOK_MAY_PREEMPT, SPREAD, "A0 B3 E9 C11 D15");
 }
 
-static void srtf_freezes_what_needs_longer_than_a_newcomer(void **state)
+static void srtf_preempts_for_a_shorter_arrival(void **state)
 {
-    //                                  comes takes priority  waits turnaround memory
+    //                                arrival burst priority  waits turnaround memory
     static const struct row FOUR[] =   {{0,   8,    0,        9,    17,        0},
                                         {1,   4,    0,        0,    4,         0},
                                         {2,   9,    0,        15,   24,        0},
@@ -239,13 +242,13 @@ static void srtf_freezes_what_needs_longer_than_a_newcomer(void **state)
                                         {6,   5,    0,        9,    14,        0},
                                         {8,   2,    0,        0,    2,         0}, {0}};
     (void)state;
-    work(RULE(SRTF, .span = 0), TEXTBOOK_UNSAID, FOUR, "A0 B1 D5 A10 C17");
-    work(RULE(SRTF, .span = 0), TEXTBOOK_UNSAID, SPREAD, "A0 B3 C4 E8 B10 D15");
+    check(RULE(SRTF, .span = 0), TEXTBOOK_DEFAULT, FOUR, "A0 B1 D5 A10 C17");
+    check(RULE(SRTF, .span = 0), TEXTBOOK_DEFAULT, SPREAD, "A0 B3 C4 E8 B10 D15");
 }
 
-static void priority_goes_by_importance_and_freezes_only_what_allows_it(void **state)
+static void priority_orders_runs_and_preempts_only_if_allowed(void **state)
 {
-    //                                   comes takes priority  waits turnaround memory
+    //                                 arrival burst priority  waits turnaround memory
     static const struct row AT_ONCE[] = {{0,   10,   30,       6,    16,        0},
                                          {0,   1,    50,       0,    1,         0},
                                          {0,   2,    20,       16,   18,        0},
@@ -258,15 +261,15 @@ static void priority_goes_by_importance_and_freezes_only_what_allows_it(void **s
                                          {1,   4,    20,       2,    6,         0},
                                          {2,   2,    30,       0,    2,         0}, {0}};
     (void)state;
-    work(RULE(PRIORITY, .span = NO_AGEING), TEXTBOOK_UNSAID, AT_ONCE, "B0 E1 A6 C16 D18");
-    work(RULE(PRIORITY, .span = NO_AGEING), TEXTBOOK_UNSAID, KEPT, "A0 C5 B7");
-    work(RULE(PRIORITY, .span = NO_AGEING), TEXTBOOK_MAY_PREEMPT, FROZEN, "A0 B1 C2 B4 A7");
+    check(RULE(PRIORITY, .span = NO_AGEING), TEXTBOOK_DEFAULT, AT_ONCE, "B0 E1 A6 C16 D18");
+    check(RULE(PRIORITY, .span = NO_AGEING), TEXTBOOK_DEFAULT, KEPT, "A0 C5 B7");
+    check(RULE(PRIORITY, .span = NO_AGEING), TEXTBOOK_MAY_PREEMPT, FROZEN, "A0 B1 C2 B4 A7");
 }
 
-// B is three points below the others: six ticks of age make that up.
-static void ageing_lets_the_unimportant_through_a_stream_of_the_important(void **state)
+// B's priority is three points below the others, which six ticks of ageing make up.
+static void ageing_prevents_starvation(void **state)
 {
-    //                                   comes takes priority  waits turnaround memory
+    //                                 arrival burst priority  waits turnaround memory
     static const struct row STARVED[] = {{0,   3,    4,        0,    3,         0},
                                          {0,   1,    1,        12,   13,        0},
                                          {3,   3,    4,        0,    3,         0},
@@ -278,13 +281,13 @@ static void ageing_lets_the_unimportant_through_a_stream_of_the_important(void *
                                          {6,   3,    4,        1,    4,         0},
                                          {9,   3,    4,        1,    4,         0}, {0}};
     (void)state;
-    work(RULE(PRIORITY, .span = NO_AGEING), TEXTBOOK_UNSAID, STARVED, "A0 C3 D6 E9 B12");
-    work(RULE(PRIORITY, .span = 2), TEXTBOOK_UNSAID, AGED, "A0 C3 B6 D7 E10");
+    check(RULE(PRIORITY, .span = NO_AGEING), TEXTBOOK_DEFAULT, STARVED, "A0 C3 D6 E9 B12");
+    check(RULE(PRIORITY, .span = 2), TEXTBOOK_DEFAULT, AGED, "A0 C3 B6 D7 E10");
 }
 
 static void round_robin_gives_a_slice_each(void **state)
 {
-    //                                  comes takes priority  waits turnaround memory
+    //                                arrival burst priority  waits turnaround memory
     static const struct row CONVOY[] = {{0,   24,   0,        6,    30,        0},
                                         {0,   3,    0,        4,    7,         0},
                                         {0,   3,    0,        7,    10,        0}, {0}};
@@ -297,27 +300,28 @@ static void round_robin_gives_a_slice_each(void **state)
                                         {0,   4,    0,        2,    6,         0},
                                         {0,   4,    0,        2,    6,         0}, {0}};
     (void)state;
-    work(RULE(ROUND_ROBIN, .span = 4), TEXTBOOK_UNSAID, CONVOY, "A0 B4 C7 A10");
-    work(RULE(ROUND_ROBIN, .span = 1), TEXTBOOK_UNSAID, FINE,
+    check(RULE(ROUND_ROBIN, .span = 4), TEXTBOOK_DEFAULT, CONVOY, "A0 B4 C7 A10");
+    check(RULE(ROUND_ROBIN, .span = 1), TEXTBOOK_DEFAULT, FINE,
          "A0 B2 A3 B4 C5 B6 D7 C8 B9 E10 D11 C12 B13 E14 D15 C16 B17 D18");
-    work(RULE(ROUND_ROBIN, .span = 2, .slots = 2), TEXTBOOK_UNSAID, SHARED, "A0 B0 C2 B4");
+    check(RULE(ROUND_ROBIN, .span = 2, .slots = 2), TEXTBOOK_DEFAULT, SHARED, "A0 B0 C2 B4");
 }
 
-// Each takes the one slot and some tenths of the memory: T is 1.8/60, 1.1/20, 1.5/100, 1.2/40, and 1.1/0.
+// Each job needs the only slot and some tenths of the memory, so T is 1.8/60, 1.1/20, 1.5/100, 1.2/40 and
+// 1.1/0.
 static void weighted_takes_the_least_demand_per_priority(void **state)
 {
-    //                                comes takes priority  waits turnaround memory
+    //                              arrival burst priority  waits turnaround memory
     static const struct row FIVE[] = {{0,   2,    60,       4,    6,         8},
                                       {0,   3,    20,       7,    10,        1},
                                       {0,   4,    100,      0,    4,         5},
                                       {0,   1,    40,       6,    7,         2},
                                       {0,   1,    0,        10,   11,        1}, {0}};
     (void)state;
-    work(RULE(WEIGHTED, .memory = 10), TEXTBOOK_UNSAID, FIVE, "C0 A4 D6 B7 E10");
+    check(RULE(WEIGHTED, .memory = 10), TEXTBOOK_DEFAULT, FIVE, "C0 A4 D6 B7 E10");
 }
 // clang-format on
 
-// --- random workloads: small numbers, so that much happens at one instant and many are equal ---
+// --- random workloads, with small numbers to provoke ties and simultaneous events ---
 
 static uint64_t random_state;
 
@@ -342,7 +346,7 @@ static void make_workload(struct textbook_workload *load, bool preempts)
         arrival += random_below(load->slots + 1) < 2 ? random_below(is_large ? 5 : 3) : 0;
         *job = (struct textbook_job){.arrival = arrival, .burst = 1 + random_below(is_large ? 10 : 5)};
         job->priority = points * random_below(5);
-        job->consent = are_consents_mixed ? (enum textbook_consent)random_below(3) : TEXTBOOK_UNSAID;
+        job->consent = are_consents_mixed ? (enum textbook_consent)random_below(3) : TEXTBOOK_DEFAULT;
         job->memory = is_mixed ? random_below(4) : 0;
         job->extra_slots = is_mixed && !preempts && random_below(2) ? random_below(load->slots) : 0;
     }
@@ -351,11 +355,11 @@ static void make_workload(struct textbook_workload *load, bool preempts)
 static void show(const struct textbook_workload *load, const struct textbook_outcome *book,
                  const struct textbook_outcome *ours)
 {
-    print_error("%d slots, span %d; start, waiting and turnaround by the book, and ours\n", load->slots,
+    print_error("%d slots, span %d; start, waiting and turnaround: textbook, then queue\n", load->slots,
                 load->span);
     for (int i = 0; i < load->count; i++) {
         const struct textbook_job *job = &load->jobs[i];
-        print_error("comes %d takes %d priority %d consent %d slots %d memory %d: %d %d %d, %d %d %d\n",
+        print_error("arrival %d burst %d priority %d consent %d slots %d memory %d: %d %d %d, %d %d %d\n",
                     job->arrival, job->burst, job->priority, job->consent, 1 + job->extra_slots, job->memory,
                     book->of[i].start, book->of[i].waiting, book->of[i].turnaround, ours->of[i].start,
                     ours->of[i].waiting, ours->of[i].turnaround);
@@ -399,9 +403,9 @@ COMPARISON(srtf_equals_the_textbook, TEXTBOOK_SRTF, true)
 COMPARISON(round_robin_equals_the_textbook, TEXTBOOK_ROUND_ROBIN, true)
 COMPARISON(weighted_equals_the_textbook, TEXTBOOK_WEIGHTED, false)
 
-// --- as people write them ---
+// --- parsing and printing ---
 
-static void a_discipline_is_read_as_it_is_printed(void **state)
+static void discipline_text_round_trips(void **state)
 {
     static const char *const TEXTS[][2] = {
         {"fifo", "fifo"},
@@ -425,21 +429,15 @@ static void a_discipline_is_read_as_it_is_printed(void **state)
     }
 }
 
-static void what_is_no_discipline_is_refused_with_a_reason(void **state)
+static void invalid_discipline_is_rejected_with_a_reason(void **state)
 {
     static const char *const TEXTS[][2] = {
-        {"", "no such"},
-        {"lifo", "no such"},
-        {"fif", "no such"},
-        {"fifo ", "no such"},
-        {":1s", "no such"},
-        {"sjf:1s", "only round-robin"},
-        {"round-robin:", "10ms to 1h"},
-        {"round-robin:0s", "10ms to 1h"},
-        {"round-robin:9ms", "10ms to 1h"},
-        {"priority:3600001ms", "10ms to 1h"},
-        {"priority:1s:1s", "10ms to 1h"},
-        {"priority:99999999999999999999d", "10ms to 1h"},
+        {"", "unknown discipline"},        {"lifo", "unknown discipline"},
+        {"fif", "unknown discipline"},     {"fifo ", "unknown discipline"},
+        {":1s", "unknown discipline"},     {"sjf:1s", "only round-robin"},
+        {"round-robin:", "10ms to 1h"},    {"round-robin:0s", "10ms to 1h"},
+        {"round-robin:9ms", "10ms to 1h"}, {"priority:3600001ms", "10ms to 1h"},
+        {"priority:1s:1s", "10ms to 1h"},  {"priority:99999999999999999999d", "10ms to 1h"},
     };
     (void)state;
     for (size_t i = 0; i < COUNT_OF(TEXTS); i++) {
@@ -454,10 +452,10 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(fifo_lets_short_jobs_wait_behind_a_long_one),
-        cmocka_unit_test(sjf_takes_the_shortest_of_those_that_are_there),
-        cmocka_unit_test(srtf_freezes_what_needs_longer_than_a_newcomer),
-        cmocka_unit_test(priority_goes_by_importance_and_freezes_only_what_allows_it),
-        cmocka_unit_test(ageing_lets_the_unimportant_through_a_stream_of_the_important),
+        cmocka_unit_test(sjf_picks_the_shortest_waiting_job),
+        cmocka_unit_test(srtf_preempts_for_a_shorter_arrival),
+        cmocka_unit_test(priority_orders_runs_and_preempts_only_if_allowed),
+        cmocka_unit_test(ageing_prevents_starvation),
         cmocka_unit_test(round_robin_gives_a_slice_each),
         cmocka_unit_test(weighted_takes_the_least_demand_per_priority),
         cmocka_unit_test(fifo_equals_the_textbook),
@@ -467,8 +465,8 @@ int main(void)
         cmocka_unit_test(srtf_equals_the_textbook),
         cmocka_unit_test(round_robin_equals_the_textbook),
         cmocka_unit_test(weighted_equals_the_textbook),
-        cmocka_unit_test(a_discipline_is_read_as_it_is_printed),
-        cmocka_unit_test(what_is_no_discipline_is_refused_with_a_reason),
+        cmocka_unit_test(discipline_text_round_trips),
+        cmocka_unit_test(invalid_discipline_is_rejected_with_a_reason),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

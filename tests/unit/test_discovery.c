@@ -1,4 +1,4 @@
-// test_discovery.c - who calls out for the others, where, and how often.
+// test_discovery.c - tests discovery beacons: which nodes send them, to which addresses, and how often.
 #include "node/core/transport/discovery.h"
 #include "tests/unit/support_room.h"
 
@@ -10,7 +10,7 @@
 
 enum { OTHER = SUPPORT_NODE + 1 };
 
-static struct support_room *const room = &support_room_fixture;
+static struct support_room *const core = &support_room_fixture;
 
 struct calls {
     size_t to_links, to_places, lonely;
@@ -20,38 +20,38 @@ static struct calls tick(void)
 {
     struct calls calls = {0};
     const struct effect *effect;
-    support_room_forget(room);
-    discovery_tick(&room->net);
-    while ((effect = support_room_next(room, EFFECT_DATAGRAM))) {
+    support_room_drain(core);
+    discovery_tick(&core->net);
+    while ((effect = support_room_next(core, EFFECT_DATAGRAM))) {
         struct beacon beacon;
-        assert_true(beacon_open(effect->is.datagram.data, room->net.discovery.key, &beacon));
-        assert_memory_equal(&beacon.sender, &room->self.id, sizeof beacon.sender);
+        assert_true(beacon_open(effect->is.datagram.data, core->net.discovery.key, &beacon));
+        assert_memory_equal(&beacon.sender, &core->self.id, sizeof beacon.sender);
         calls.to_links += !effect->is.datagram.to.ip_size;
         calls.to_places += effect->is.datagram.to.ip_size > 0;
-        calls.lonely += beacon.is_lonely;
+        calls.lonely += beacon.is_isolated;
     }
     return calls;
 }
 
-// Until the next look, and that.
+// Advances to the next discovery deadline, runs the tick and returns the counts of beacons sent.
 static struct calls next(uint64_t *ret_waited_ms)
 {
-    *ret_waited_ms = discovery_deadline_ms(&room->net) - room->self.now_ms;
-    support_room_pass(room, (int64_t)*ret_waited_ms);
+    *ret_waited_ms = discovery_deadline_ms(&core->net) - core->self.now_ms;
+    support_room_advance(core, (int64_t)*ret_waited_ms);
     return tick();
 }
 
-static void who_lost_everybody_calls_soon_and_then_ever_less_often(void **state)
+static void isolated_node_sends_beacons_with_backoff(void **state)
 {
     (void)state;
-    const struct node_id other = support_room_meet(room, OTHER, NULL);
+    const struct node_id other = support_room_add_peer(core, OTHER, NULL);
     uint64_t waited_ms, before_ms = DISCOVERY_WAIT_MS_MIN / 2;
-    support_room_wait(room, &other);
-    discovery_start(&room->net);
-    discovery_lost(&room->net);
+    support_room_wait(core, &other);
+    discovery_start(&core->net);
+    discovery_lost(&core->net);
     struct calls calls = next(&waited_ms);
     assert_in_range(waited_ms, DISCOVERY_FIRST_MS, 2 * DISCOVERY_FIRST_MS);
-    assert_int_equal(calls.to_links, 1); // at the port that the other had
+    assert_int_equal(calls.to_links, 1); // sent to the port that the lost member used
     assert_int_equal(calls.to_places, 1);
     assert_int_equal(calls.lonely, 2);
     while (before_ms < DISCOVERY_WAIT_MS_MAX) {
@@ -61,48 +61,48 @@ static void who_lost_everybody_calls_soon_and_then_ever_less_often(void **state)
     }
 }
 
-static void a_person_is_told_who_was_alone_for_a_minute(void **state)
+static void isolation_for_a_minute_is_reported(void **state)
 {
     (void)state;
-    const struct node_id other = support_room_meet(room, OTHER, NULL);
+    const struct node_id other = support_room_add_peer(core, OTHER, NULL);
     const struct member_alive again = {.incarnation = 5, .slots = 4, .takes_work = true};
     uint64_t waited_ms, alone_ms = 0;
-    support_room_wait(room, &other);
-    discovery_start(&room->net);
-    for (uint64_t begun_ms = 0; alone_ms < DISCOVERY_COMPLAIN_MS; alone_ms = room->self.now_ms - begun_ms) {
-        assert_false(discovery_needs_person(&room->net));
+    support_room_wait(core, &other);
+    discovery_start(&core->net);
+    for (uint64_t begun_ms = 0; alone_ms < DISCOVERY_WARN_MS; alone_ms = core->self.now_ms - begun_ms) {
+        assert_false(discovery_has_failed(&core->net));
         (void)next(&waited_ms);
-        begun_ms = begun_ms ? begun_ms : room->self.now_ms;
+        begun_ms = begun_ms ? begun_ms : core->self.now_ms;
     }
-    assert_true(discovery_needs_person(&room->net));
-    (void)support_room_hear(room, OTHER, again);
-    assert_false(discovery_needs_person(&room->net));
+    assert_true(discovery_has_failed(&core->net));
+    (void)support_room_alive(core, OTHER, again);
+    assert_false(discovery_has_failed(&core->net));
 }
 
-static void while_all_are_there_nobody_calls(void **state)
+static void no_beacons_while_all_members_are_alive(void **state)
 {
     (void)state;
     uint64_t waited_ms;
-    (void)support_room_meet(room, OTHER, NULL);
-    discovery_start(&room->net);
+    (void)support_room_add_peer(core, OTHER, NULL);
+    discovery_start(&core->net);
     for (int i = 0; i < 5; i++) {
         const struct calls calls = next(&waited_ms);
         assert_int_equal(calls.to_links + calls.to_places, 0);
     }
     assert_int_equal(waited_ms, DISCOVERY_WAIT_MS_MAX);
-    discovery_lost(&room->net); // somebody else is still there
-    assert_true(discovery_deadline_ms(&room->net) > room->self.now_ms + 2 * DISCOVERY_FIRST_MS);
+    discovery_lost(&core->net); // another member is still alive
+    assert_true(discovery_deadline_ms(&core->net) > core->self.now_ms + 2 * DISCOVERY_FIRST_MS);
 }
 
-static void the_fleet_calls_for_who_is_missing_in_turns(void **state)
+static void nodes_share_the_search_for_a_dead_member(void **state)
 {
     (void)state;
     uint64_t waited_ms;
     size_t called = 0;
-    const struct node_id lost = support_room_meet(room, OTHER, NULL);
-    support_room_wait(room, &lost);
-    (void)support_room_meet(room, OTHER + 1, NULL);
-    discovery_start(&room->net);
+    const struct node_id lost = support_room_add_peer(core, OTHER, NULL);
+    support_room_wait(core, &lost);
+    (void)support_room_add_peer(core, OTHER + 1, NULL);
+    discovery_start(&core->net);
     for (int i = 0; i < 30; i++) {
         const struct calls calls = next(&waited_ms);
         assert_int_equal(calls.to_places + calls.lonely, 0);
@@ -110,29 +110,29 @@ static void the_fleet_calls_for_who_is_missing_in_turns(void **state)
         if (i == 1)
             assert_int_equal(waited_ms, DISCOVERY_LATE_WAIT_MS);
     }
-    assert_in_range(called, 5, 25); // one of the two that are there, by chance
+    assert_in_range(called, 5, 25); // each round, one of the two live nodes sends at random
 }
 
-static void who_left_is_not_called(void **state)
+static void no_beacons_for_a_member_that_left(void **state)
 {
     (void)state;
     uint64_t waited_ms;
-    const struct node_id other = support_room_meet(room, OTHER, NULL);
-    support_room_lose(room, &other);
-    discovery_start(&room->net);
+    const struct node_id other = support_room_add_peer(core, OTHER, NULL);
+    support_room_lose(core, &other);
+    discovery_start(&core->net);
     const struct calls calls = next(&waited_ms);
     assert_int_equal(calls.to_places + calls.lonely, 0);
-    assert_false(discovery_needs_person(&room->net));
+    assert_false(discovery_has_failed(&core->net));
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        SUPPORT_ROOM_TEST(who_lost_everybody_calls_soon_and_then_ever_less_often),
-        SUPPORT_ROOM_TEST(a_person_is_told_who_was_alone_for_a_minute),
-        SUPPORT_ROOM_TEST(while_all_are_there_nobody_calls),
-        SUPPORT_ROOM_TEST(the_fleet_calls_for_who_is_missing_in_turns),
-        SUPPORT_ROOM_TEST(who_left_is_not_called),
+        SUPPORT_ROOM_TEST(isolated_node_sends_beacons_with_backoff),
+        SUPPORT_ROOM_TEST(isolation_for_a_minute_is_reported),
+        SUPPORT_ROOM_TEST(no_beacons_while_all_members_are_alive),
+        SUPPORT_ROOM_TEST(nodes_share_the_search_for_a_dead_member),
+        SUPPORT_ROOM_TEST(no_beacons_for_a_member_that_left),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,4 +1,4 @@
-// test_document.c - what --json prints is valid, and says absent where something is absent.
+// test_document.c - tests that --json output is valid JSON and uses null for absent values.
 #include "node/cli/output/document.h"
 
 #include <setjmp.h>

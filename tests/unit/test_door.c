@@ -1,4 +1,5 @@
-// test_door.c - a machine with a token in front of a real node: let in once, or told why not.
+// test_door.c - tests joining a real node with an invite token: the new node is admitted once or given a
+// reason for refusal.
 #include "node/cli/agent/newcomer.h"
 #include "proto/message.h"
 #include "tests/unit/support_inviter.h"
@@ -36,12 +37,13 @@ static void start_with(struct invite *invite)
     inviter_init(&inviter, invite);
 }
 
-// One call from beginning to end; `ret_refusal` NULL: it must be let in.
+// Runs a complete join and returns the admission id. Expects admission if `ret_refusal` is NULL, and
+// otherwise a refusal, whose text is copied there.
 static struct record_id join(const struct agent_keys *keys, const char *name, char *ret_refusal)
 {
     struct joiner joiner;
-    inviter_call(&inviter, &joiner, keys, name);
-    int outcome = inviter_talk(&inviter, &joiner);
+    inviter_connect(&inviter, &joiner, keys, name);
+    int outcome = inviter_exchange(&inviter, &joiner);
     assert_int_equal(outcome, ret_refusal ? JOINER_REFUSED : JOINER_ADMITTED);
     if (ret_refusal)
         strcpy(ret_refusal, joiner.refusal);
@@ -51,7 +53,7 @@ static struct record_id join(const struct agent_keys *keys, const char *name, ch
     return admission;
 }
 
-static void refused(const struct agent_keys *keys, const char *name, const char *why)
+static void assert_refused(const struct agent_keys *keys, const char *name, const char *why)
 {
     char refusal[LIMIT_TEXT_SIZE_MAX + 1];
     size_t writes = inviter.record_writes;
@@ -60,13 +62,13 @@ static void refused(const struct agent_keys *keys, const char *name, const char 
     assert_int_equal(inviter.record_writes, writes);
 }
 
-static void a_machine_with_a_token_is_let_in_and_can_check_everything(void **state)
+static void valid_token_gives_a_verifiable_admission(void **state)
 {
     (void)state;
     struct joiner joiner;
     struct newcomer newcomer;
-    inviter_call(&inviter, &joiner, &gateway, "gateway");
-    assert_int_equal(inviter_talk(&inviter, &joiner), JOINER_ADMITTED);
+    inviter_connect(&inviter, &joiner, &gateway, "gateway");
+    assert_int_equal(inviter_exchange(&inviter, &joiner), JOINER_ADMITTED);
     const struct newcomer_claim claim = {.token = &inviter.token,
                                          .node_key = agent_keys_node_key(&gateway),
                                          .admission = joiner.admission,
@@ -75,66 +77,66 @@ static void a_machine_with_a_token_is_let_in_and_can_check_everything(void **sta
     assert_string_equal(newcomer.self->name, "gateway");
     assert_int_equal(newcomer.self->labels.count, 1);
     assert_string_equal(labels_find(&newcomer.self->labels, "site"), "berlin");
-    assert_int_equal(newcomer.member_count, 1); // the inviter, with its address
+    assert_int_equal(newcomer.member_count, 1); // the inviting node, with its address
     newcomer_deinit(&newcomer);
     joiner_deinit(&joiner);
 }
 
-static void a_used_token_is_refused_with_who_used_it_and_when(void **state)
+static void used_token_is_refused_with_node_and_time(void **state)
 {
     (void)state;
     join(&gateway, "gateway", NULL);
-    refused(&camera, "camera", "used: by gateway at 2026-");
+    assert_refused(&camera, "camera", "used by gateway at 2026-");
     inviter.wall_ms += 3600 * 1000;
-    refused(&camera, "camera", "used: by gateway");
+    assert_refused(&camera, "camera", "used by gateway");
 }
 
-static void the_same_key_gets_the_same_answer_and_costs_no_second_use(void **state)
+static void repeated_join_is_idempotent(void **state)
 {
     (void)state;
     struct record_id first = join(&gateway, "gateway", NULL);
     size_t writes = inviter.record_writes;
-    inviter.wall_ms += 3600 * 1000; // long expired
+    inviter.wall_ms += 3600 * 1000; // the invite has long expired
     struct record_id again = join(&gateway, "another-name", NULL);
     assert_memory_equal(&first, &again, sizeof first);
     assert_int_equal(inviter.record_writes, writes);
 }
 
-static void nothing_is_answered_before_it_is_durable(void **state)
+static void admission_is_durable_before_the_reply(void **state)
 {
     (void)state;
     struct joiner joiner, again;
     inviter.is_disk_slow = true;
-    inviter_call(&inviter, &joiner, &gateway, "gateway");
-    assert_int_equal(inviter_talk(&inviter, &joiner), 0);
+    inviter_connect(&inviter, &joiner, &gateway, "gateway");
+    assert_int_equal(inviter_exchange(&inviter, &joiner), 0);
     assert_int_equal(inviter.record_writes, 1);
-    inviter_hang_up(&inviter); // the answer is lost
+    inviter_hang_up(&inviter); // the connection drops before the reply
     joiner_deinit(&joiner);
 
-    inviter_call(&inviter, &again, &gateway, "gateway");
-    assert_int_equal(inviter_talk(&inviter, &again), 0);
-    inviter_settle(&inviter);
-    assert_int_equal(inviter_talk(&inviter, &again), JOINER_ADMITTED);
+    inviter_connect(&inviter, &again, &gateway, "gateway");
+    assert_int_equal(inviter_exchange(&inviter, &again), 0);
+    inviter_flush(&inviter);
+    assert_int_equal(inviter_exchange(&inviter, &again), JOINER_ADMITTED);
     assert_int_equal(inviter.record_writes, 1);
     joiner_deinit(&again);
 }
 
-static void of_two_at_once_one_is_let_in(void **state)
+static void only_one_of_two_concurrent_joins_succeeds(void **state)
 {
     (void)state;
     struct joiner first;
     inviter.is_disk_slow = true;
-    inviter_call(&inviter, &first, &gateway, "gateway");
-    assert_int_equal(inviter_talk(&inviter, &first), 0);
+    inviter_connect(&inviter, &first, &gateway, "gateway");
+    assert_int_equal(inviter_exchange(&inviter, &first), 0);
     uint64_t caller = inviter.caller;
-    refused(&camera, "camera", "used: by gateway");
+    assert_refused(&camera, "camera", "used by gateway");
     inviter.caller = caller;
-    inviter_settle(&inviter);
-    assert_int_equal(inviter_talk(&inviter, &first), JOINER_ADMITTED);
+    inviter_flush(&inviter);
+    assert_int_equal(inviter_exchange(&inviter, &first), JOINER_ADMITTED);
     joiner_deinit(&first);
 }
 
-static void an_invite_for_several_lets_in_so_many(void **state)
+static void multi_use_invite_admits_up_to_its_limit(void **state)
 {
     (void)state;
     struct invite invite = inviter_invite(&inviter);
@@ -143,18 +145,19 @@ static void an_invite_for_several_lets_in_so_many(void **state)
     join(&gateway, "gateway", NULL);
     join(&camera, "camera", NULL);
     struct agent_keys third = inviter_machine_keys(CAMERA + 1);
-    refused(&third, "third", "used: by camera");
+    assert_refused(&third, "third", "used by camera");
 }
 
 static void an_expired_token_is_refused(void **state)
 {
     (void)state;
     inviter.wall_ms += 60 * 1000 + 1;
-    refused(&gateway, "gateway", "expired");
+    assert_refused(&gateway, "gateway", "expired");
 }
 
-// Nothing of it comes into force, the end of the node that the guest was to replace least of all.
-static void a_token_that_was_taken_back_is_refused_and_expels_nobody(void **state)
+// A revoked invite has no effect. In particular, it must not expel the node that the joining node was meant
+// to replace.
+static void revoked_token_is_refused_and_expels_no_node(void **state)
 {
     (void)state;
     struct support_envelope expulsion = support_sign_expulsion(&inviter.alice, CAMERA, 1);
@@ -163,60 +166,62 @@ static void a_token_that_was_taken_back_is_refused_and_expels_nobody(void **stat
     start_with(&invite);
     invite.uses = 0;
     struct support_envelope withdrawal = support_sign_invite(&inviter.alice, &invite);
-    inviter_give_record(&inviter, buffer_view(&withdrawal.bytes));
-    refused(&gateway, "gateway", "taken back");
+    inviter_load_record(&inviter, buffer_view(&withdrawal.bytes));
+    assert_refused(&gateway, "gateway", "was revoked");
     buffer_deinit(&withdrawal.bytes);
     buffer_deinit(&expulsion.bytes);
 }
 
-static void a_name_that_is_taken_or_not_allowed_is_refused_and_costs_no_use(void **state)
+static void refused_name_does_not_consume_the_invite(void **state)
 {
     (void)state;
-    refused(&gateway, "node-100", "another node is called node-100");
+    assert_refused(&gateway, "node-100", "a node named node-100");
     join(&gateway, "gateway", NULL);
     struct invite invite = inviter_invite(&inviter);
     invite.name_pattern = "gw-*";
     start_with(&invite);
-    refused(&gateway, "gateway", "does not allow this name");
+    assert_refused(&gateway, "gateway", "does not allow this name");
     join(&gateway, "gw-1", NULL);
 }
 
-static void an_invite_of_a_revoked_operator_lets_nobody_in(void **state)
+static void invite_of_a_revoked_operator_is_refused(void **state)
 {
     (void)state;
     struct buffer entry = {0};
-    // Others came in by it, so it is kept; nobody else comes in.
+    // The revocation keeps the invite, so that nodes it already admitted stay valid. It must not admit new
+    // ones.
     const struct record_prefix keep[] = {support_prefix(&inviter.invite.id.hash),
                                          support_prefix(&inviter.node_record.id.hash)};
     struct authority_entry revocation = support_revoke(SUPPORT_ALICE, SUPPORT_STAMP);
     revocation.revoke.keep = keep;
     revocation.revoke.keep_count = 2;
     support_trust_entry(&inviter.trust, revocation, &entry);
-    inviter_give_record(&inviter, buffer_view(&entry));
-    refused(&gateway, "gateway", "not admitted");
+    inviter_load_record(&inviter, buffer_view(&entry));
+    assert_refused(&gateway, "gateway", "not admitted");
     buffer_deinit(&entry);
 }
 
-static void without_an_invite_the_door_says_nothing(void **state)
+static void unknown_token_gets_no_reply(void **state)
 {
     (void)state;
     struct joiner joiner;
     inviter.token.seed[0] ^= 1;
-    inviter_call(&inviter, &joiner, &gateway, "gateway");
-    assert_int_equal(inviter_talk(&inviter, &joiner), 0);
+    inviter_connect(&inviter, &joiner, &gateway, "gateway");
+    assert_int_equal(inviter_exchange(&inviter, &joiner), 0);
     assert_true(inviter.has_closed);
     joiner_deinit(&joiner);
 }
 
-// What the new node says last is spread before it has an agent; nobody else's keys are taken there.
-static void the_keys_of_the_new_node_are_taken(void **state)
+// The inviting node accepts the new node's keys record, to publish it before the new agent runs. It rejects
+// the keys of any other node.
+static void only_the_new_nodes_own_keys_are_accepted(void **state)
 {
     (void)state;
     for (int is_own = 0; is_own < 2; is_own++) {
         struct joiner joiner;
         struct buffer body = {0}, envelope = {0};
-        inviter_call(&inviter, &joiner, &gateway, "gateway");
-        assert_int_equal(inviter_talk(&inviter, &joiner), JOINER_ADMITTED);
+        inviter_connect(&inviter, &joiner, &gateway, "gateway");
+        assert_int_equal(inviter_exchange(&inviter, &joiner), JOINER_ADMITTED);
         size_t writes = inviter.record_writes;
         struct agent_keys keys = is_own ? gateway : inviter.keys;
         struct node_keys record = {.datagram_key = agent_keys_datagram_key(&gateway),
@@ -227,8 +232,8 @@ static void the_keys_of_the_new_node_are_taken(void **state)
         struct envelope_signer signer = agent_keys_signer(&keys);
         node_keys_encode(&record, &body);
         envelope_sign(&signer, ENVELOPE_KEYS, buffer_view(&body), &envelope);
-        joiner_tell_keys(&joiner, buffer_view(&envelope));
-        inviter_talk(&inviter, &joiner);
+        joiner_send_keys(&joiner, buffer_view(&envelope));
+        inviter_exchange(&inviter, &joiner);
         assert_true(inviter.has_closed);
         assert_int_equal(inviter.record_writes, writes + (size_t)is_own);
         buffer_deinit(&body);
@@ -237,20 +242,21 @@ static void the_keys_of_the_new_node_are_taken(void **state)
     }
 }
 
-// Opens a join stream as somebody who knows the tag, and sends one frame of its own making.
+// Opens a join stream with a valid invite tag and sends one arbitrary frame. Returns true if the node replies
+// with an admission.
 static bool is_answered(uint8_t type, struct bytes body)
 {
     struct joiner joiner;
-    inviter_call(&inviter, &joiner, &gateway, "gateway");
+    inviter_connect(&inviter, &joiner, &gateway, "gateway");
     struct stream_event event;
-    inviter_hear(&inviter, &joiner);
+    inviter_receive(&inviter, &joiner);
     struct buffer replies = inviter_take_replies(&inviter);
     stream_receive(&joiner.stream, buffer_view(&replies));
     assert_true(stream_next(&joiner.stream, &event));
     assert_int_equal(stream_confirm(&joiner.stream, (struct bytes){0}), 0);
     buffer_deinit(&replies);
     assert_int_equal(stream_send(&joiner.stream, type, body), 0);
-    int outcome = inviter_talk(&inviter, &joiner);
+    int outcome = inviter_exchange(&inviter, &joiner);
     joiner_deinit(&joiner);
     return outcome == JOINER_ADMITTED;
 }
@@ -268,14 +274,14 @@ static struct buffer sign_request(struct bytes stream_hash, const uint8_t token_
     return body;
 }
 
-static void a_request_of_another_connection_or_without_either_key_is_refused(void **state)
+static void replayed_or_badly_signed_request_is_refused(void **state)
 {
     (void)state;
     uint8_t other_seed[32] = {1}, other_hash[NOISE_HASH_SIZE] = {2};
     struct envelope_signer own = agent_keys_signer(&gateway), other = agent_keys_signer(&camera);
     struct bytes hash = bytes_of(other_hash, sizeof other_hash);
     struct buffer bodies[] = {
-        sign_request(hash, inviter.token.seed, &own, &own.key), // of another connection
+        sign_request(hash, inviter.token.seed, &own, &own.key), // signed for another connection
         sign_request(hash, other_seed, &own, &own.key),
         sign_request(hash, inviter.token.seed, &other, &own.key),
     };
@@ -288,30 +294,25 @@ static void a_request_of_another_connection_or_without_either_key_is_refused(voi
     assert_false(is_answered(JOIN_KEYS, hash));
     assert_false(is_answered(MESSAGE_WANT, hash));
     assert_int_equal(inviter.record_writes, 0);
-    join(&gateway, "gateway", NULL); // and the use is still there
+    join(&gateway, "gateway", NULL); // the invite is still unused
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(a_machine_with_a_token_is_let_in_and_can_check_everything, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(a_used_token_is_refused_with_who_used_it_and_when, setup, teardown),
-        cmocka_unit_test_setup_teardown(the_same_key_gets_the_same_answer_and_costs_no_second_use, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(nothing_is_answered_before_it_is_durable, setup, teardown),
-        cmocka_unit_test_setup_teardown(of_two_at_once_one_is_let_in, setup, teardown),
-        cmocka_unit_test_setup_teardown(an_invite_for_several_lets_in_so_many, setup, teardown),
+        cmocka_unit_test_setup_teardown(valid_token_gives_a_verifiable_admission, setup, teardown),
+        cmocka_unit_test_setup_teardown(used_token_is_refused_with_node_and_time, setup, teardown),
+        cmocka_unit_test_setup_teardown(repeated_join_is_idempotent, setup, teardown),
+        cmocka_unit_test_setup_teardown(admission_is_durable_before_the_reply, setup, teardown),
+        cmocka_unit_test_setup_teardown(only_one_of_two_concurrent_joins_succeeds, setup, teardown),
+        cmocka_unit_test_setup_teardown(multi_use_invite_admits_up_to_its_limit, setup, teardown),
         cmocka_unit_test_setup_teardown(an_expired_token_is_refused, setup, teardown),
-        cmocka_unit_test_setup_teardown(a_token_that_was_taken_back_is_refused_and_expels_nobody, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(a_name_that_is_taken_or_not_allowed_is_refused_and_costs_no_use,
-                                        setup, teardown),
-        cmocka_unit_test_setup_teardown(an_invite_of_a_revoked_operator_lets_nobody_in, setup, teardown),
-        cmocka_unit_test_setup_teardown(without_an_invite_the_door_says_nothing, setup, teardown),
-        cmocka_unit_test_setup_teardown(the_keys_of_the_new_node_are_taken, setup, teardown),
-        cmocka_unit_test_setup_teardown(a_request_of_another_connection_or_without_either_key_is_refused,
-                                        setup, teardown),
+        cmocka_unit_test_setup_teardown(revoked_token_is_refused_and_expels_no_node, setup, teardown),
+        cmocka_unit_test_setup_teardown(refused_name_does_not_consume_the_invite, setup, teardown),
+        cmocka_unit_test_setup_teardown(invite_of_a_revoked_operator_is_refused, setup, teardown),
+        cmocka_unit_test_setup_teardown(unknown_token_gets_no_reply, setup, teardown),
+        cmocka_unit_test_setup_teardown(only_the_new_nodes_own_keys_are_accepted, setup, teardown),
+        cmocka_unit_test_setup_teardown(replayed_or_badly_signed_request_is_refused, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,4 +1,4 @@
-// test_dst_note.c - what people are told about clock changes.
+// test_dst_note.c - tests the notes that explain daylight saving time changes to users.
 #include "node/core/calendar/calendar.h"
 #include "node/core/calendar/text/dst_note.h"
 #include "node/core/calendar/trigger.h"
@@ -26,7 +26,7 @@ static void assert_note(struct dst_note note, const char *says)
     assert_string_equal(text, says);
 }
 
-static void a_local_time_is_there_once_twice_or_never(void **state)
+static void local_time_exists_once_twice_or_never(void **state)
 {
     (void)state;
     struct zone *berlin = support_zone("Europe/Berlin");
@@ -35,30 +35,30 @@ static void a_local_time_is_there_once_twice_or_never(void **state)
                 "02:30 does not exist (the clock jumps 02:00 -> 03:00)");
     assert_note(dst_note_of_local(berlin, seconds(2027, 3, 28, 3, 0)), "");
     assert_note(dst_note_of_local(berlin, seconds(2027, 10, 31, 2, 0)),
-                "02:00 is shown twice (the clock goes back 03:00 -> 02:00): this is the first");
+                "02:00 occurs twice (the clock goes back 03:00 -> 02:00): this is the first");
     assert_note(dst_note_of_local(berlin, seconds(2027, 10, 31, 3, 0)), "");
     zone_free(berlin);
-    struct zone *apia = support_zone("Pacific/Apia"); // a whole day left out
+    struct zone *apia = support_zone("Pacific/Apia"); // Samoa skipped a whole day
     assert_note(dst_note_of_local(apia, seconds(2011, 12, 30, 12, 15)),
                 "12:15 does not exist (the clock jumps 2011-12-30 00:00 -> 2011-12-31 00:00)");
     zone_free(apia);
     assert_note(dst_note_of_local(zone_utc(), 0), "");
 }
 
-static void an_instant_knows_which_of_the_two_it_is(void **state)
+static void repeated_time_is_labeled_first_or_second(void **state)
 {
     (void)state;
     struct zone *berlin = support_zone("Europe/Berlin");
     assert_note(dst_note_of_instant(berlin, seconds(2027, 10, 31, 0, 30)),
-                "02:30 is shown twice (the clock goes back 03:00 -> 02:00): this is the first");
+                "02:30 occurs twice (the clock goes back 03:00 -> 02:00): this is the first");
     assert_note(dst_note_of_instant(berlin, seconds(2027, 10, 31, 1, 30)),
-                "02:30 is shown twice (the clock goes back 03:00 -> 02:00): this is the second");
+                "02:30 occurs twice (the clock goes back 03:00 -> 02:00): this is the second");
     assert_note(dst_note_of_instant(berlin, seconds(2027, 10, 31, 2, 0)), "");
     assert_note(dst_note_of_instant(berlin, seconds(2027, 3, 28, 1, 0)), "");
     zone_free(berlin);
-    struct zone *howe = support_zone("Australia/Lord_Howe"); // half an hour
+    struct zone *howe = support_zone("Australia/Lord_Howe"); // a DST shift of half an hour
     assert_note(dst_note_of_instant(howe, seconds(2027, 4, 3, 14, 45)),
-                "01:45 is shown twice (the clock goes back 02:00 -> 01:30): this is the first");
+                "01:45 occurs twice (the clock goes back 02:00 -> 01:30): this is the first");
     zone_free(howe);
     struct zone *liberia = support_zone("Africa/Monrovia"); // 1972: 44 minutes and 30 seconds forward
     assert_note(dst_note_of_local(liberia, seconds(1972, 1, 7, 0, 20)),
@@ -77,7 +77,7 @@ static void assert_due_note(struct trigger_source source, const struct zone *zon
     trigger_free(trigger);
 }
 
-static void a_due_time_tells_whence_the_jump_moved_it(void **state)
+static void moved_due_time_names_its_original_time(void **state)
 {
     (void)state;
     struct zone *berlin = support_zone("Europe/Berlin");
@@ -86,10 +86,10 @@ static void a_due_time_tells_whence_the_jump_moved_it(void **state)
     assert_due_note(cron, berlin, jump_s, "moved from 02:30 by the jump 02:00 -> 03:00");
     assert_due_note(cron, berlin, seconds(2027, 3, 29, 0, 30), "");
     assert_due_note(cron, berlin, seconds(2027, 10, 31, 0, 30),
-                    "02:30 is shown twice (the clock goes back 03:00 -> 02:00): this is the first");
+                    "02:30 occurs twice (the clock goes back 03:00 -> 02:00): this is the first");
     cron.expression = "10,50 2 * * *";
     assert_due_note(cron, berlin, jump_s, "moved from 02:10 by the jump 02:00 -> 03:00");
-    cron.expression = "0,30 2,3 * * *"; // 03:00 is due by itself
+    cron.expression = "0,30 2,3 * * *"; // 03:00 is a regular due time, so nothing was moved
     assert_due_note(cron, berlin, jump_s, "");
     cron.expression = "0 * * * *";
     assert_due_note(cron, berlin, jump_s, "");
@@ -101,7 +101,7 @@ static void a_due_time_tells_whence_the_jump_moved_it(void **state)
     zone_free(berlin);
 }
 
-static void the_changes_of_a_year_are_gone_through(void **state)
+static void clock_changes_are_listed_in_order(void **state)
 {
     (void)state;
     struct zone *berlin = support_zone("Europe/Berlin");
@@ -119,8 +119,8 @@ static void the_changes_of_a_year_are_gone_through(void **state)
     zone_free(berlin);
 }
 
-// Some zones changed their name or their idea of DST while the clock went on.
-static void a_new_name_alone_is_no_change(void **state)
+// Some zone transitions change only the abbreviation or the DST flag, not the UTC offset.
+static void transition_without_offset_change_is_skipped(void **state)
 {
     (void)state;
     struct zone *zone = support_zone("Europe/Lisbon");
@@ -139,11 +139,11 @@ static void a_new_name_alone_is_no_change(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_local_time_is_there_once_twice_or_never),
-        cmocka_unit_test(an_instant_knows_which_of_the_two_it_is),
-        cmocka_unit_test(a_due_time_tells_whence_the_jump_moved_it),
-        cmocka_unit_test(the_changes_of_a_year_are_gone_through),
-        cmocka_unit_test(a_new_name_alone_is_no_change),
+        cmocka_unit_test(local_time_exists_once_twice_or_never),
+        cmocka_unit_test(repeated_time_is_labeled_first_or_second),
+        cmocka_unit_test(moved_due_time_names_its_original_time),
+        cmocka_unit_test(clock_changes_are_listed_in_order),
+        cmocka_unit_test(transition_without_offset_change_is_skipped),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,4 +1,4 @@
-// test_due.c - a job's bounds, counts and blackouts bend its due times, the same for everybody.
+// test_due.c - tests how a job's time bounds, run count and blackouts modify its due times.
 #include "crdt/stamp.h"
 #include "node/core/calendar/due.h"
 #include "node/core/calendar/trigger.h"
@@ -39,7 +39,7 @@ static struct due *open_due(const struct definition *definition)
     return due;
 }
 
-static void what_happens_is_bound_by_the_same_words(void **state)
+static void bounds_and_blackouts_also_limit_events(void **state)
 {
     (void)state;
     struct definition definition = hourly();
@@ -76,7 +76,7 @@ static void nothing_is_due_before_the_schedule_began(void **state)
     due_free(due);
 }
 
-static void bounds_are_part_of_what_they_bound(void **state)
+static void time_bounds_are_inclusive(void **state)
 {
     (void)state;
     struct definition definition = hourly();
@@ -94,7 +94,7 @@ static void bounds_are_part_of_what_they_bound(void **state)
     due_free(due);
 }
 
-static void only_the_first_due_times_count(void **state)
+static void count_limits_the_number_of_due_times(void **state)
 {
     (void)state;
     struct definition definition = hourly();
@@ -105,7 +105,7 @@ static void only_the_first_due_times_count(void **state)
     assert_false(due_is(due, MONDAY_MS + 30 * HOUR_MS));
     assert_false(due_next(due, MONDAY_MS + 29 * HOUR_MS, &due_ms));
     due_free(due);
-    definition.due_count = INT64_MAX; // more than there will ever be
+    definition.due_count = INT64_MAX; // a count that is never reached
     due = open_due(&definition);
     assert_true(due_next(due, MONDAY_MS + 1000 * DAY_MS, &due_ms));
     due_free(due);
@@ -125,23 +125,25 @@ static void a_blackout_begins_with_each_due_time_of_its_expression(void **state)
     assert_false(due_is_blacked_out(due, MONDAY_MS + 8 * HOUR_MS - 1, &end_ms));
     assert_true(due_is_blacked_out(due, MONDAY_MS + 8 * HOUR_MS, &end_ms));
     assert_int_equal(end_ms, MONDAY_MS + 18 * HOUR_MS);
-    assert_true(due_is_blacked_out(due, MONDAY_MS + 17 * HOUR_MS, &end_ms)); // in both: the later end
+    // In both blackouts; the later end wins
+    assert_true(due_is_blacked_out(due, MONDAY_MS + 17 * HOUR_MS, &end_ms));
     assert_int_equal(end_ms, MONDAY_MS + 20 * HOUR_MS);
     assert_true(due_is_blacked_out(due, MONDAY_MS + 20 * HOUR_MS - 1, &end_ms));
     assert_false(due_is_blacked_out(due, MONDAY_MS + 20 * HOUR_MS, &end_ms));
     assert_false(due_is_blacked_out(due, MONDAY_MS + 5 * DAY_MS + 9 * HOUR_MS, &end_ms)); // Saturday
-    assert_true(due_blackout_start(due, MONDAY_MS + 17 * HOUR_MS, &start_ms)); // in both: the earlier start
+    // In both blackouts; the earlier start wins
+    assert_true(due_blackout_start(due, MONDAY_MS + 17 * HOUR_MS, &start_ms));
     assert_int_equal(start_ms, MONDAY_MS + 8 * HOUR_MS);
     assert_false(due_blackout_start(due, MONDAY_MS + 20 * HOUR_MS, &start_ms));
     assert_true(due_next_blackout(due, MONDAY_MS + 8 * HOUR_MS, &start_ms));
     assert_int_equal(start_ms, MONDAY_MS + 17 * HOUR_MS);
     assert_true(due_next_blackout(due, start_ms, &start_ms));
     assert_int_equal(start_ms, MONDAY_MS + DAY_MS + 8 * HOUR_MS);
-    assert_true(due_is(due, MONDAY_MS + 9 * HOUR_MS)); // it is due all the same, and skipped
+    assert_true(due_is(due, MONDAY_MS + 9 * HOUR_MS)); // a time in a blackout is still due, but is skipped
     due_free(due);
 }
 
-static void a_wrong_blackout_is_refused(void **state)
+static void invalid_blackout_is_refused(void **state)
 {
     (void)state;
     struct definition definition = hourly();
@@ -154,7 +156,7 @@ static void a_wrong_blackout_is_refused(void **state)
     assert_non_null(strstr(error.text, "blackout 1: column 3"));
 }
 
-static void what_waits_for_something_has_no_calendar(void **state)
+static void event_driven_triggers_have_no_calendar(void **state)
 {
     (void)state;
     struct definition definition = hourly();
@@ -187,7 +189,7 @@ static void offsets_are_stable_and_spread(void **state)
     assert_int_equal(due_offset_ms(0, "main/a", &(struct node_id){{1}}), 0);
 }
 
-static void only_what_goes_by_the_calendar_needs_a_zone(void **state)
+static void only_cron_expressions_need_a_zone(void **state)
 {
     (void)state;
     struct definition definition = hourly();
@@ -217,15 +219,15 @@ static void only_what_goes_by_the_calendar_needs_a_zone(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(what_happens_is_bound_by_the_same_words),
+        cmocka_unit_test(bounds_and_blackouts_also_limit_events),
         cmocka_unit_test(nothing_is_due_before_the_schedule_began),
-        cmocka_unit_test(bounds_are_part_of_what_they_bound),
-        cmocka_unit_test(only_the_first_due_times_count),
+        cmocka_unit_test(time_bounds_are_inclusive),
+        cmocka_unit_test(count_limits_the_number_of_due_times),
         cmocka_unit_test(a_blackout_begins_with_each_due_time_of_its_expression),
-        cmocka_unit_test(a_wrong_blackout_is_refused),
-        cmocka_unit_test(what_waits_for_something_has_no_calendar),
+        cmocka_unit_test(invalid_blackout_is_refused),
+        cmocka_unit_test(event_driven_triggers_have_no_calendar),
         cmocka_unit_test(offsets_are_stable_and_spread),
-        cmocka_unit_test(only_what_goes_by_the_calendar_needs_a_zone),
+        cmocka_unit_test(only_cron_expressions_need_a_zone),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

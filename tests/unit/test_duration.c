@@ -1,4 +1,4 @@
-// test_duration.c - 90s, 2h30m and what is not a duration.
+// test_duration.c - tests parsing and printing durations such as 90s and 2h30m.
 #include "node/core/calendar/duration.h"
 #include "node/core/calendar/trigger_error.h"
 
@@ -56,29 +56,29 @@ struct refusal {
     const char *says;
 };
 
-static void mistakes_are_pointed_at(void **state)
+static void errors_give_column_and_reason(void **state)
 {
     (void)state;
     static const struct refusal refusals[] = {
         {"", 1, "a duration is missing"},
         {"90", 3, "a unit is missing"},
-        {"s", 1, "a number belongs here"},
-        {"-5m", 1, "a number belongs here"},
-        {" 5m", 1, "a number belongs here"},
+        {"s", 1, "expected a number"},
+        {"-5m", 1, "expected a number"},
+        {" 5m", 1, "expected a number"},
         {"5 m", 2, "' ' is not a unit"},
         {"5min", 2, "'min' is not a unit"},
         {"5M", 2, "'M' is not a unit"},
         {"1.5h", 2, "only whole numbers"},
-        {"1h,5m", 3, "a number belongs here"},
+        {"1h,5m", 3, "expected a number"},
         {"1,5h", 2, "only whole numbers"},
-        {"30m2h", 5, "larger units come first"},
-        {"1h2h", 4, "each comes once"},
+        {"30m2h", 5, "put larger units first"},
+        {"1h2h", 4, "each only once"},
         {"1h30", 5, "a unit is missing"},
-        {"1h\x1b[0m", 3, "a number belongs here"},
-        {"3661d", 1, "longer than ten years"},
-        {"3660d1ms", 6, "longer than ten years"},
-        {"18446744073709551616ms", 1, "longer than ten years"},
-        {"99999999999999999999999999w", 1, "longer than ten years"},
+        {"1h\x1b[0m", 3, "expected a number"},
+        {"3661d", 1, "maximum of ten years"},
+        {"3660d1ms", 6, "maximum of ten years"},
+        {"18446744073709551616ms", 1, "maximum of ten years"},
+        {"99999999999999999999999999w", 1, "maximum of ten years"},
         {"10000000000000000000000000000000000000000000000000000000000000000m", 65, "too long"},
     };
     for (size_t i = 0; i < COUNT_OF(refusals); i++) {
@@ -91,7 +91,7 @@ static void mistakes_are_pointed_at(void **state)
     }
 }
 
-static void what_is_printed_reads_back(void **state)
+static void printed_durations_parse_back(void **state)
 {
     (void)state;
     uint64_t step = 1;
@@ -117,8 +117,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(durations_are_read_and_printed_shortest),
-        cmocka_unit_test(mistakes_are_pointed_at),
-        cmocka_unit_test(what_is_printed_reads_back),
+        cmocka_unit_test(errors_give_column_and_reason),
+        cmocka_unit_test(printed_durations_parse_back),
         cmocka_unit_test(any_number_can_be_printed),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

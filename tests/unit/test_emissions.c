@@ -1,4 +1,5 @@
-// test_emissions.c - events come in and expire, and jobs look at them soon, however many there are.
+// test_emissions.c - tests receiving and expiring custom events, and the rate limit on evaluating their
+// triggers.
 #include "node/core/cause/emissions.h"
 #include "proto/reason.h"
 #include "tests/unit/support_room.h"
@@ -9,15 +10,15 @@
 
 #include <cmocka.h>
 
-static struct support_room *const room = &support_room_fixture;
+static struct support_room *const core = &support_room_fixture;
 
 static struct buffer signed_by(const struct envelope_signer *signer, uint32_t number)
 {
-    const bool is_node = memcmp(&signer->key, &room->self.signer.key, sizeof signer->key) == 0;
+    const bool is_node = memcmp(&signer->key, &core->self.signer.key, sizeof signer->key) == 0;
     struct event_record event = {.namespace_name = "main",
                                  .name = "usb",
-                                 .stamp = stamp_of_wall_ms(room->self.wall_ms),
-                                 .expires_ms = room->self.wall_ms + 600000,
+                                 .stamp = stamp_of_wall_ms(core->self.wall_ms),
+                                 .expires_ms = core->self.wall_ms + 600000,
                                  .authority_number = is_node ? 0 : 2};
     struct buffer body = {0}, envelope = {0};
     memcpy(event.random, &number, sizeof number);
@@ -27,115 +28,116 @@ static struct buffer signed_by(const struct envelope_signer *signer, uint32_t nu
     return envelope;
 }
 
-static int take_from(const struct envelope_signer *signer, uint32_t number, enum intake_origin origin,
-                     struct intake_note *note)
+static int ingest_from(const struct envelope_signer *signer, uint32_t number, enum intake_origin origin,
+                       struct intake_result *note)
 {
     struct buffer envelope = signed_by(signer, number);
-    int outcome = emissions_take(&room->causes, buffer_view(&envelope), origin, note);
+    int outcome = emissions_add(&core->causes, buffer_view(&envelope), origin, note);
     buffer_deinit(&envelope);
     return outcome;
 }
 
-static int take(uint32_t number, struct intake_note *note)
+static int ingest(uint32_t number, struct intake_result *note)
 {
-    return take_from(&room->paper.alice, number, INTAKE_PEER, note);
+    return ingest_from(&core->keys.alice, number, INTAKE_PEER, note);
 }
 
-static void jobs_look_at_once_and_then_in_turns(void **state)
+static void evaluation_is_immediate_then_rate_limited(void **state)
 {
     (void)state;
-    struct intake_note note = {0};
-    assert_int_equal(take(1, &note), 0);
-    assert_int_equal(causes_deadline_ms(&room->causes), room->self.now_ms);
-    room->causes.emissions.looked_ms = room->self.now_ms; // they did
-    room->causes.happenings.look_ms = 0;
-    assert_int_equal(take(1, &note), INTAKE_KNOWN);
-    assert_int_equal(causes_deadline_ms(&room->causes), UINT64_MAX);
-    support_room_pass(room, 1);
-    assert_int_equal(take(2, &note), 0);
-    assert_int_equal(causes_deadline_ms(&room->causes), room->self.now_ms - 1 + EMISSIONS_LOOK_MS);
+    struct intake_result note = {0};
+    assert_int_equal(ingest(1, &note), 0);
+    assert_int_equal(causes_deadline_ms(&core->causes), core->self.now_ms);
+    core->causes.custom_events.checked_ms = core->self.now_ms; // simulate a completed trigger evaluation
+    core->causes.check.check_ms = 0;
+    assert_int_equal(ingest(1, &note), INTAKE_KNOWN);
+    assert_int_equal(causes_deadline_ms(&core->causes), UINT64_MAX);
+    support_room_advance(core, 1);
+    assert_int_equal(ingest(2, &note), 0);
+    assert_int_equal(causes_deadline_ms(&core->causes), core->self.now_ms - 1 + EMISSIONS_CHECK_MS);
 }
 
-static void an_event_of_a_stranger_waits_for_what_it_rests_on(void **state)
+static void event_from_unknown_signer_is_deferred(void **state)
 {
     (void)state;
-    struct intake_note note = {0};
-    const struct envelope_signer stranger = support_signer(&room->self.fleet, 77);
-    assert_int_equal(take_from(&stranger, 1, INTAKE_PEER, &note), INTAKE_SIGNER_UNKNOWN);
-    assert_int_equal(take_from(&room->self.signer, 1, INTAKE_PEER, &note), 0); // any node may emit
-    assert_int_equal(room->self.events.count, 1);
+    struct intake_result note = {0};
+    const struct envelope_signer stranger = support_signer(&core->self.fleet, 77);
+    assert_int_equal(ingest_from(&stranger, 1, INTAKE_PEER, &note), INTAKE_SIGNER_UNKNOWN);
+    assert_int_equal(ingest_from(&core->self.signer, 1, INTAKE_PEER, &note), 0); // any node may emit
+    assert_int_equal(core->self.events.count, 1);
 }
 
-static void a_person_may_not_emit_for_a_time_to_come(void **state)
+static void future_event_from_a_client_is_refused(void **state)
 {
     (void)state;
-    struct intake_note note = {0};
-    room->self.wall_ms += LIMIT_STAMP_AHEAD_MS + 1000; // by the clock of who signs
-    struct buffer ahead = signed_by(&room->paper.alice, 1);
-    room->self.wall_ms -= LIMIT_STAMP_AHEAD_MS + 1000;
-    assert_int_equal(emissions_take(&room->causes, buffer_view(&ahead), INTAKE_PERSON, &note),
-                     INTAKE_REFUSED);
-    assert_int_equal(emissions_take(&room->causes, buffer_view(&ahead), INTAKE_PEER, &note), 0);
-    buffer_deinit(&ahead); // what others have taken is merged
+    struct intake_result note = {0};
+    core->self.wall_ms += LIMIT_STAMP_AHEAD_MS + 1000; // the signer's clock is ahead
+    struct buffer ahead = signed_by(&core->keys.alice, 1);
+    core->self.wall_ms -= LIMIT_STAMP_AHEAD_MS + 1000;
+    assert_int_equal(emissions_add(&core->causes, buffer_view(&ahead), INTAKE_CLIENT, &note), INTAKE_REFUSED);
+    assert_int_equal(emissions_add(&core->causes, buffer_view(&ahead), INTAKE_PEER, &note), 0);
+    buffer_deinit(&ahead); // an event that a peer already accepted is merged regardless
 }
 
-static void of_a_storm_a_person_hears_once_a_minute(void **state)
+static void event_flood_is_logged_once_a_minute(void **state)
 {
     (void)state;
-    struct intake_note note = {0};
+    struct intake_result note = {0};
     for (uint32_t i = 0; i < EVENT_SET_SIGNER_COUNT_MAX; i++)
-        assert_int_equal(take(i, &note), 0);
-    support_room_forget(room);
-    support_room_pass(room, 1000);
+        assert_int_equal(ingest(i, &note), 0);
+    support_room_drain(core);
+    support_room_advance(core, 1000);
     for (uint32_t i = 1; i <= 3; i++)
-        assert_int_equal(take(EVENT_SET_SIGNER_COUNT_MAX + i, &note), INTAKE_REFUSED);
+        assert_int_equal(ingest(EVENT_SET_SIGNER_COUNT_MAX + i, &note), INTAKE_REFUSED);
     assert_non_null(note.text);
-    assert_non_null(support_room_next(room, EFFECT_NOTICE));
-    assert_null(support_room_next(room, EFFECT_NOTICE));
-    support_room_pass(room, EMISSIONS_TELL_MS);
-    assert_int_equal(take(EVENT_SET_SIGNER_COUNT_MAX + 4, &note), INTAKE_REFUSED);
-    assert_non_null(support_room_next(room, EFFECT_NOTICE));
-    assert_int_equal(take_from(&room->paper.bob, 1, INTAKE_PEER, &note), 0); // others are heard
+    assert_non_null(support_room_next(core, EFFECT_NOTICE));
+    assert_null(support_room_next(core, EFFECT_NOTICE));
+    support_room_advance(core, EMISSIONS_REPORT_MS);
+    assert_int_equal(ingest(EVENT_SET_SIGNER_COUNT_MAX + 4, &note), INTAKE_REFUSED);
+    assert_non_null(support_room_next(core, EFFECT_NOTICE));
+    assert_int_equal(ingest_from(&core->keys.bob, 1, INTAKE_PEER, &note),
+                     0); // other signers are not affected
 }
 
-static void what_has_expired_leaves_the_disk(void **state)
+static void expired_events_are_deleted_from_the_store(void **state)
 {
     (void)state;
-    struct intake_note note = {0};
+    struct intake_result note = {0};
     struct reason_text text;
-    assert_int_equal(take(1, &note), 0);
-    text = reason_text(emissions_explain(&room->causes, &note.id.hash).packed);
+    assert_int_equal(ingest(1, &note), 0);
+    text = reason_text(emissions_explain(&core->causes, &note.id.hash).packed);
     assert_string_equal(text.text, "event main/usb from operator-2");
-    support_room_pass(room, 600000);
-    emissions_keep_house(&room->causes);
-    assert_null(support_room_next(room, EFFECT_STORE)); // by the full minute, so that all forget together
-    support_room_pass(room, 60000 - room->self.wall_ms % 60000);
-    emissions_keep_house(&room->causes);
-    const struct effect *dropped = support_room_next(room, EFFECT_STORE);
+    support_room_advance(core, 600000);
+    emissions_tick(&core->causes);
+    // Events are dropped at a full minute, so that all nodes agree
+    assert_null(support_room_next(core, EFFECT_STORE));
+    support_room_advance(core, 60000 - core->self.wall_ms % 60000);
+    emissions_tick(&core->causes);
+    const struct effect *dropped = support_room_next(core, EFFECT_STORE);
     assert_int_equal(dropped->is.write.kind, EFFECT_WRITE_RECORD_DROP);
     assert_memory_equal(&dropped->is.write.record, &note.id.hash, sizeof note.id.hash);
-    text = reason_text(emissions_explain(&room->causes, &note.id.hash).packed);
+    text = reason_text(emissions_explain(&core->causes, &note.id.hash).packed);
     assert_string_equal(text.text, "an event that has expired");
 }
 
-static void nobody_looks_while_the_disk_is_read(void **state)
+static void no_evaluation_while_loading(void **state)
 {
     (void)state;
-    struct intake_note note = {0};
-    room->self.is_ready = false;
-    assert_int_equal(take_from(&room->paper.alice, 1, INTAKE_DISK, &note), 0);
-    assert_int_equal(causes_deadline_ms(&room->causes), UINT64_MAX);
+    struct intake_result note = {0};
+    core->self.is_ready = false;
+    assert_int_equal(ingest_from(&core->keys.alice, 1, INTAKE_DISK, &note), 0);
+    assert_int_equal(causes_deadline_ms(&core->causes), UINT64_MAX);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        SUPPORT_ROOM_TEST(jobs_look_at_once_and_then_in_turns),
-        SUPPORT_ROOM_TEST(an_event_of_a_stranger_waits_for_what_it_rests_on),
-        SUPPORT_ROOM_TEST(a_person_may_not_emit_for_a_time_to_come),
-        SUPPORT_ROOM_TEST(of_a_storm_a_person_hears_once_a_minute),
-        SUPPORT_ROOM_TEST(what_has_expired_leaves_the_disk),
-        SUPPORT_ROOM_TEST(nobody_looks_while_the_disk_is_read),
+        SUPPORT_ROOM_TEST(evaluation_is_immediate_then_rate_limited),
+        SUPPORT_ROOM_TEST(event_from_unknown_signer_is_deferred),
+        SUPPORT_ROOM_TEST(future_event_from_a_client_is_refused),
+        SUPPORT_ROOM_TEST(event_flood_is_logged_once_a_minute),
+        SUPPORT_ROOM_TEST(expired_events_are_deleted_from_the_store),
+        SUPPORT_ROOM_TEST(no_evaluation_while_loading),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,4 +1,4 @@
-// test_envelope.c - signed records: what is accepted is exactly what was signed, for this fleet, by this key.
+// test_envelope.c - envelopes verify only with the exact signed bytes, fleet id and key.
 #include "tests/unit/support_records.h"
 
 #include <setjmp.h>
@@ -13,7 +13,8 @@ static const struct fleet_id other_fleet = {{{7}}};
 // RFC 8032, section 7.1, test 1.
 static const char rfc_seed[] = "9d61b19deffd5a60ba844af492ec2cc44449c5697b326919703bac031cae7f60";
 static const char rfc_key[] = "d75a980182b10ab7d54bfed3c964073a0ee172f3daa62325af021a68f707511a";
-// With that key, fleet id 00 01 .. 1f, kind 22, body "katydid": computed by an independent implementation.
+// Reference record for that key, fleet id 00 01 .. 1f, kind 22 and body "katydid", computed by an independent
+// implementation.
 static const char golden_record[] =
     "22019aa6c32ee8a0190bbec88f9820cd78001f6e9f63af2921e648676d38c8858767aecd0caa846cd16de9100374c959ed239b89"
     "f6"
@@ -76,7 +77,7 @@ static void keys_and_signatures_match_rfc_8032(void **state)
     buffer_deinit(&record);
 }
 
-static void what_was_signed_is_accepted(void **state)
+static void signed_record_verifies(void **state)
 {
     const struct fixture *fixture = *state;
     struct envelope envelope;
@@ -115,13 +116,14 @@ static void every_truncation_is_short(void **state)
 {
     const struct fixture *fixture = *state;
     for (size_t size = 0; size < fixture->record.size; size++) {
-        uint8_t *exact = base_copy(fixture->record.data, size); // so that reading past its end shows
+        // An exact-size copy lets the sanitizer catch overreads
+        uint8_t *exact = base_copy(fixture->record.data, size);
         assert_int_equal(open_record(fixture, bytes_of(exact, size)), ENVELOPE_SHORT);
         free(exact);
     }
 }
 
-static void a_body_length_that_lies_is_refused(void **state)
+static void wrong_body_length_is_rejected(void **state)
 {
     struct fixture *fixture = *state;
     uint8_t *length = fixture->record.data + ENVELOPE_HEADER_SIZE - 4;
@@ -137,8 +139,8 @@ static void a_body_length_that_lies_is_refused(void **state)
     assert_int_equal(open_record(fixture, buffer_view(&fixture->record)), ENVELOPE_SHORT);
 }
 
-// (R, S + L) satisfies the group equation as (R, S) does; a verifier that takes both lets anybody who
-// holds a record make a second one of it.
+// (R, S + L) satisfies the same group equation as (R, S). Accepting both would let anyone create a second
+// encoding of a record.
 static void a_malleable_signature_is_forged(void **state)
 {
     const struct fixture *fixture = *state;
@@ -173,11 +175,11 @@ static void another_key_is_the_wrong_signer(void **state)
     struct record_id id;
     assert_int_equal(envelope_parse(buffer_view(&fixture->record), &envelope), 0);
     assert_int_equal(envelope_verify(&envelope, &other.fleet, &other.key, &id), ENVELOPE_WRONG_SIGNER);
-    envelope.signer = other_id; // a header that claims it was the other
+    envelope.signer = other_id; // the header now names the other key as the signer
     assert_int_equal(envelope_verify(&envelope, &other.fleet, &other.key, &id), ENVELOPE_FORGED);
 }
 
-// The identity element as a key signs everything with R = 1, S = 0 if small orders are let in.
+// If low-order keys were accepted, the identity element would verify any message with R = 1, S = 0.
 static void a_key_of_small_order_signs_nothing(void **state)
 {
     (void)state;
@@ -232,7 +234,7 @@ static void each_kind_has_its_largest_body(void **state)
         {ENVELOPE_DEFINITION, LIMIT_DEFINITION_SIZE_MAX},
         {ENVELOPE_ALIVE, LIMIT_RUMOUR_RECORD_SIZE_MAX - ENVELOPE_HEADER_SIZE},
         {ENVELOPE_SEGMENT, LIMIT_RECORD_SIZE_MAX - ENVELOPE_HEADER_SIZE},
-        {0xee, LIMIT_RECORD_SIZE_MAX - ENVELOPE_HEADER_SIZE}, // a kind of tomorrow
+        {0xee, LIMIT_RECORD_SIZE_MAX - ENVELOPE_HEADER_SIZE}, // a kind unknown to this build
     };
     for (size_t i = 0; i < COUNT_OF(cases); i++) {
         assert_int_equal(parse_with_body(cases[i].kind, ENVELOPE_VERSION, cases[i].max), 0);
@@ -275,7 +277,7 @@ static int open_next(const struct fixture *fixture, struct bytes record, struct 
                : envelope_verify_next(&envelope, &fixture->signer.fleet, &fixture->signer.key, last, ret_id);
 }
 
-static void each_of_a_group_stands_for_itself(void **state)
+static void each_grouped_record_verifies_alone(void **state)
 {
     const struct fixture *fixture = *state;
     struct buffer records[GROUPED_COUNT] = {0};
@@ -297,7 +299,7 @@ static void each_of_a_group_stands_for_itself(void **state)
     }
 }
 
-// Also right after the others of the group, whose signature is known by then.
+// Changes must be detected even when the group's signature is already cached.
 static void every_changed_bit_in_a_group_is_refused(void **state)
 {
     const struct fixture *fixture = *state;
@@ -318,8 +320,8 @@ static void every_changed_bit_in_a_group_is_refused(void **state)
         buffer_deinit(&records[i]);
 }
 
-// What one key signed makes nothing of another's records genuine.
-static void a_known_signature_counts_for_its_key_alone(void **state)
+// A cached group signature must not validate records attributed to another key.
+static void cached_signature_applies_only_to_its_key(void **state)
 {
     const struct fixture *fixture = *state;
     struct buffer records[GROUPED_COUNT] = {0};
@@ -341,11 +343,11 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(keys_and_signatures_match_rfc_8032),
-        cmocka_unit_test_setup_teardown(what_was_signed_is_accepted, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(signed_record_verifies, set_up, tear_down),
         cmocka_unit_test_setup_teardown(every_changed_bit_is_refused, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_changed_kind_is_forged, set_up, tear_down),
         cmocka_unit_test_setup_teardown(every_truncation_is_short, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_body_length_that_lies_is_refused, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(wrong_body_length_is_rejected, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_malleable_signature_is_forged, set_up, tear_down),
         cmocka_unit_test_setup_teardown(another_fleet_is_forged, set_up, tear_down),
         cmocka_unit_test_setup_teardown(another_key_is_the_wrong_signer, set_up, tear_down),
@@ -353,9 +355,9 @@ int main(void)
         cmocka_unit_test_setup_teardown(genesis_is_signed_for_no_fleet, set_up, tear_down),
         cmocka_unit_test(each_kind_has_its_largest_body),
         cmocka_unit_test(other_versions_are_not_read),
-        cmocka_unit_test_setup_teardown(each_of_a_group_stands_for_itself, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(each_grouped_record_verifies_alone, set_up, tear_down),
         cmocka_unit_test_setup_teardown(every_changed_bit_in_a_group_is_refused, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_known_signature_counts_for_its_key_alone, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(cached_signature_applies_only_to_its_key, set_up, tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,4 +1,4 @@
-// test_event_set.c - whose events enter, how many stay, and that the order of arrival does not matter.
+// test_event_set.c - the event set: authorization, size limits and independence of arrival order.
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -43,13 +43,13 @@ static int tear_down(void **state)
     return 0;
 }
 
-static struct buffer sign(const struct envelope_signer *signer, uint32_t number, int64_t lives_ms)
+static struct buffer sign(const struct envelope_signer *signer, uint32_t number, int64_t ttl_ms)
 {
     struct buffer body = {0}, envelope = {0};
     struct event_record event = {.namespace_name = "main",
                                  .name = "deploy",
                                  .stamp = stamp_of_wall_ms(START_MS + number),
-                                 .expires_ms = START_MS + number + lives_ms,
+                                 .expires_ms = START_MS + number + ttl_ms,
                                  .authority_number = 2};
     memcpy(event.random, &number, sizeof number);
     event.random[15] = 1;
@@ -68,7 +68,7 @@ static int add(struct world *world, struct event_set *set, struct buffer envelop
     return outcome;
 }
 
-static void an_operators_event_enters_once_and_expires(void **state)
+static void operator_event_is_added_once_and_expires(void **state)
 {
     struct world *world = *state;
     assert_int_equal(add(world, &world->set, sign(&world->alice, 1, 60000)), 0);
@@ -78,14 +78,14 @@ static void an_operators_event_enters_once_and_expires(void **state)
     assert_int_equal(add(world, &world->set, sign(&world->alice, 1, 60000)), EVENT_SET_EXPIRED);
 }
 
-static void strangers_forgers_and_the_long_lived_stay_out(void **state)
+static void unknown_forged_and_long_lived_events_are_rejected(void **state)
 {
     struct world *world = *state;
     struct envelope_signer stranger = support_signer(&world->trust.fleet, 99);
     assert_int_equal(add(world, &world->set, sign(&stranger, 1, 60000)), EVENT_SET_SIGNER_UNKNOWN);
     assert_int_equal(add(world, &world->set, sign(&world->alice, 1, 25 * 3600000LL)), EVENT_SET_MALFORMED);
     struct buffer forged = sign(&world->alice, 1, 60000);
-    forged.data[30] ^= 1; // in the signature
+    forged.data[30] ^= 1; // flip a bit of the signature
     assert_int_equal(add(world, &world->set, forged), EVENT_SET_FORGED);
     assert_int_equal(world->set.count, 0);
 }
@@ -107,8 +107,8 @@ static void the_order_of_arrival_does_not_matter_even_when_it_is_full(void **sta
     event_set_deinit(&other);
 }
 
-// 10,000 a second must be little work: those that are refused cost no signature check.
-static void what_a_full_set_refuses_costs_little(void **state)
+// Rejecting 10,000 events per second must be cheap, so a full set skips the signature check.
+static void full_set_rejects_events_cheaply(void **state)
 {
     struct world *world = *state;
     struct buffer late = sign(&world->alice, 1000000, 60000);
@@ -128,10 +128,10 @@ int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
     const struct CMUnitTest tests[] = {
-        TEST(an_operators_event_enters_once_and_expires),
-        TEST(strangers_forgers_and_the_long_lived_stay_out),
+        TEST(operator_event_is_added_once_and_expires),
+        TEST(unknown_forged_and_long_lived_events_are_rejected),
         TEST(the_order_of_arrival_does_not_matter_even_when_it_is_full),
-        TEST(what_a_full_set_refuses_costs_little),
+        TEST(full_set_rejects_events_cheaply),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,4 +1,4 @@
-// test_every.c - anchored periods: the phase never shifts, and nothing overflows at the ends.
+// test_every.c - tests anchored intervals: the phase never drifts, and extreme values do not overflow.
 #include "node/core/calendar/every.h"
 #include "node/core/calendar/trigger_error.h"
 
@@ -31,10 +31,11 @@ static void the_phase_comes_from_the_anchor(void **state)
     assert_int_equal(due_ms, 1800000123456 + 300000);
     assert_true(every_is_due(&every, due_ms));
     assert_false(every_is_due(&every, due_ms + 1));
-    assert_true(every_is_due(&every, 1800000123456 - 300000LL * 1000)); // before the anchor too
+    // Due times also extend before the anchor
+    assert_true(every_is_due(&every, 1800000123456 - 300000LL * 1000));
 }
 
-static void asking_from_anywhere_gives_the_same_due_times(void **state)
+static void anchors_in_phase_give_the_same_due_times(void **state)
 {
     (void)state;
     struct every near = every_of(7001, 50), far = every_of(7001, 50 + 7001LL * 123456789),
@@ -89,7 +90,7 @@ static void periods_out_of_bounds_are_refused(void **state)
         struct every every;
         struct trigger_error error;
         assert_false(every_init(periods[i], 0, &every, &error));
-        assert_non_null(strstr(error.text, "allowed are 1s to 3660d"));
+        assert_non_null(strstr(error.text, "expected 1s to 3660d"));
     }
 }
 
@@ -97,7 +98,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_phase_comes_from_the_anchor),
-        cmocka_unit_test(asking_from_anywhere_gives_the_same_due_times),
+        cmocka_unit_test(anchors_in_phase_give_the_same_due_times),
         cmocka_unit_test(counting_is_arithmetic),
         cmocka_unit_test(extremes_do_not_overflow),
         cmocka_unit_test(periods_out_of_bounds_are_refused),

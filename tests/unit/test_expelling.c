@@ -1,4 +1,4 @@
-// test_expelling.c - who is taken out of the fleet, what of its word stays, and whose its name is then.
+// test_expelling.c - expelling a node: permanence, the admissions that it signed, and reuse of its name.
 #include "crdt/directory.h"
 #include "tests/unit/support_nodes.h"
 
@@ -51,7 +51,7 @@ static int add(const struct support_envelope *envelope)
     return directory_add(&directory, &trust.log, buffer_view(&envelope->bytes));
 }
 
-static int take(struct support_envelope envelope)
+static int submit(struct support_envelope envelope)
 {
     int outcome = add(&envelope);
     support_envelope_deinit(&envelope);
@@ -114,18 +114,18 @@ static struct support_envelope sign_expulsion(const struct envelope_signer *oper
     return envelope;
 }
 
-static void an_expelled_node_stays_out_whoever_relabels_it(void **state)
+static void relabelling_does_not_undo_expulsion(void **state)
 {
     (void)state;
     struct invite invite = an_invite(FIRST);
     struct support_envelope envelope = invited(&invite);
     struct admission admission = an_admission(&envelope, 0, SECOND);
-    assert_int_equal(take(support_sign_admission(&first, &admission)), 0);
-    assert_int_equal(take(sign_expulsion(&alice, SECOND, NULL)), 0);
+    assert_int_equal(submit(support_sign_admission(&first, &admission)), 0);
+    assert_int_equal(submit(sign_expulsion(&alice, SECOND, NULL)), 0);
     assert_true(node(SECOND)->is_expelled);
     assert_true(node(SECOND)->is_revoked);
-    assert_int_equal(take(support_sign_node(&alice, SECOND, &berlin, 3, 2)),
-                     0); // by somebody who had not heard
+    assert_int_equal(submit(support_sign_node(&alice, SECOND, &berlin, 3, 2)),
+                     0); // a relabelling by an operator unaware of the expulsion
     assert_true(node(SECOND)->is_expelled);
     directory_recheck(&directory, &trust.log);
     assert_true(node(SECOND)->is_expelled);
@@ -133,9 +133,9 @@ static void an_expelled_node_stays_out_whoever_relabels_it(void **state)
     support_envelope_deinit(&envelope);
 }
 
-// Of the machines that an expelled node let in, those stay that the operator saw. What it signs later, dated
-// back, lets nobody in, in whatever order all of it comes.
-static void an_expelled_node_admits_nobody_but_those_that_are_kept(void **state)
+// Admissions signed by an expelled node stay valid only if the expulsion lists them. Backdated ones are
+// rejected in any arrival order.
+static void only_listed_admissions_survive_expulsion(void **state)
 {
     (void)state;
     struct invite to_first = an_invite(FIRST), to_second = an_invite(SECOND);
@@ -175,34 +175,34 @@ static void an_expelled_node_admits_nobody_but_those_that_are_kept(void **state)
         support_envelope_deinit(&records[i]);
 }
 
-static void only_whose_scope_has_its_labels_may_expel_a_node(void **state)
+static void expulsion_needs_scope_over_the_node(void **state)
 {
     (void)state;
     static const char *const all[] = {"*"};
     struct envelope_signer carol = support_signer(&trust.fleet, SUPPORT_CAROL);
     struct scope scope = {all, 1, berlin, all, 1, all, 1};
     support_trust_entry(&trust, support_operator(SUPPORT_CAROL, &scope), NULL);
-    // The first node stands in Munich. Her record says Berlin, and is kept, not in force.
-    assert_int_equal(take(sign_expulsion(&carol, FIRST, NULL)), 0);
+    // The first node is labelled Munich, outside Carol's scope, so her record is stored but has no effect.
+    assert_int_equal(submit(sign_expulsion(&carol, FIRST, NULL)), 0);
     assert_false(node(FIRST)->is_expelled);
     assert_false(node(FIRST)->is_revoked);
 }
 
-static void of_two_nodes_with_one_name_the_later_has_it(void **state)
+static void newer_node_wins_a_duplicate_name(void **state)
 {
     (void)state;
     struct invite invite = an_invite(FIRST);
     struct support_envelope envelope = invited(&invite);
     struct admission early = an_admission(&envelope, 0, SECOND), late = an_admission(&envelope, 1, THIRD);
     late.at_ms++;
-    assert_int_equal(take(support_sign_admission(&first, &late)), 0);
-    assert_int_equal(take(support_sign_admission(&first, &early)), 0);
-    directory_settle_names(&directory);
+    assert_int_equal(submit(support_sign_admission(&first, &late)), 0);
+    assert_int_equal(submit(support_sign_admission(&first, &early)), 0);
+    directory_resolve_names(&directory);
     assert_true(node(SECOND)->has_lost_name);
     assert_false(node(THIRD)->has_lost_name);
     assert_false(node(FIRST)->has_lost_name);
-    assert_int_equal(take(sign_expulsion(&alice, THIRD, NULL)), 0);
-    directory_settle_names(&directory);
+    assert_int_equal(submit(sign_expulsion(&alice, THIRD, NULL)), 0);
+    directory_resolve_names(&directory);
     assert_false(node(SECOND)->has_lost_name);
     support_envelope_deinit(&envelope);
 }
@@ -212,10 +212,10 @@ static void of_two_nodes_with_one_name_the_later_has_it(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST(an_expelled_node_stays_out_whoever_relabels_it),
-        TEST(an_expelled_node_admits_nobody_but_those_that_are_kept),
-        TEST(only_whose_scope_has_its_labels_may_expel_a_node),
-        TEST(of_two_nodes_with_one_name_the_later_has_it),
+        TEST(relabelling_does_not_undo_expulsion),
+        TEST(only_listed_admissions_survive_expulsion),
+        TEST(expulsion_needs_scope_over_the_node),
+        TEST(newer_node_wins_a_duplicate_name),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

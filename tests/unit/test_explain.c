@@ -1,4 +1,4 @@
-// test_explain.c - what triggers are called in plain words.
+// test_explain.c - tests the plain-English descriptions of triggers.
 #include "node/core/calendar/cron.h"
 #include "node/core/calendar/text/explain.h"
 #include "node/core/calendar/text/phrase.h"
@@ -71,16 +71,16 @@ static const struct explained expressions[] = {
     {"0 0 L-2W * *", "at 00:00 on the workday nearest to the 2nd day before the last of the month"},
     {"0 0 * 4-6 *", "at 00:00 every day in April to June"},
     {"* * * 12 *", "every minute in December"},
-    // Both.
-    {"0 0 13 * FRI", "at 00:00 on day 13 or on Fridays (both day fields set: either fits)"},
+    // Both day fields.
+    {"0 0 13 * FRI", "at 00:00 on day 13 or on Fridays (both day fields set: either may match)"},
     {"0 0 13 * +FRI", "at 00:00 on day 13 of the month, but only on Fridays"},
     {"0 0 1-7 3 +MON-FRI", "at 00:00 on days 1 to 7 of March, but only on weekdays"},
     {"0 0 * * +FRI", "at 00:00 on every Friday"},
     {"5~5 3 * * *", "at 03:05 every day (~: chosen by the job's name)"},
     {"0 0 L 3 MON#1",
-     "at 00:00 on the last day or on the first Monday in March (both day fields set: either fits)"},
+     "at 00:00 on the last day or on the first Monday in March (both day fields set: either may match)"},
     {"0 0 */2 * FRI",
-     "at 00:00 on days 1, 3, 5 ... 31 and also on Fridays (a * in a day field: both have to fit)"},
+     "at 00:00 on days 1, 3, 5 ... 31 and also on Fridays (a * in a day field: both must match)"},
     {"0 0 1-31 * FRI", "at 00:00 every day"},
     {"@weekly", "at 00:00 on every Sunday"},
 };
@@ -94,8 +94,8 @@ static struct trigger *compiled(struct trigger_source source, const struct zone 
     return trigger;
 }
 
-static void assert_says(struct trigger_source source, const struct zone *zone, const char *zone_name,
-                        const char *says)
+static void assert_described(struct trigger_source source, const struct zone *zone, const char *zone_name,
+                             const char *says)
 {
     char text[EXPLAIN_TEXT_SIZE];
     struct trigger *trigger = compiled(source, zone);
@@ -105,45 +105,48 @@ static void assert_says(struct trigger_source source, const struct zone *zone, c
     trigger_free(trigger);
 }
 
-static void expressions_are_put_into_words(void **state)
+static void cron_expressions_are_described(void **state)
 {
     (void)state;
     for (size_t i = 0; i < COUNT_OF(expressions); i++)
-        assert_says((struct trigger_source){.kind = TRIGGER_CRON, .expression = expressions[i].expression},
-                    zone_utc(), NULL, expressions[i].says);
+        assert_described(
+            (struct trigger_source){.kind = TRIGGER_CRON, .expression = expressions[i].expression},
+            zone_utc(), NULL, expressions[i].says);
 }
 
-static void zone_and_spread_are_said_at_the_end(void **state)
+static void zone_and_spread_come_at_the_end(void **state)
 {
     (void)state;
-    assert_says((struct trigger_source){.kind = TRIGGER_CRON, .expression = "30 2 * * SUN"}, zone_utc(),
-                "Europe/Berlin", "at 02:30 on every Sunday, Europe/Berlin");
-    assert_says(
+    assert_described((struct trigger_source){.kind = TRIGGER_CRON, .expression = "30 2 * * SUN"}, zone_utc(),
+                     "Europe/Berlin", "at 02:30 on every Sunday, Europe/Berlin");
+    assert_described(
         (struct trigger_source){.kind = TRIGGER_CRON, .expression = "H 3 * * *", .job_name = "main/backup"},
         zone_utc(), "UTC", "at 03:10 every day (H: chosen by the job's name), UTC");
 }
 
-static void periods_and_instants_are_put_into_words(void **state)
+static void periods_and_instants_are_described(void **state)
 {
     (void)state;
     struct zone *berlin = support_zone("Europe/Berlin");
     const int64_t instants_ms[] = {1806197400000, 1806201000000, 1837733400000};
-    assert_says((struct trigger_source){.kind = TRIGGER_EVERY, .period_ms = 300000}, NULL, NULL,
-                "every 5 minutes");
-    assert_says((struct trigger_source){.kind = TRIGGER_EVERY, .period_ms = 5400000}, NULL, NULL,
-                "every 1 hour 30 minutes");
-    assert_says((struct trigger_source){.kind = TRIGGER_AT, .instants_ms = instants_ms, .instant_count = 1},
-                berlin, "Europe/Berlin", "once, at 2027-03-28T03:30:00.000+02:00, Europe/Berlin");
-    assert_says((struct trigger_source){.kind = TRIGGER_AT, .instants_ms = instants_ms, .instant_count = 2},
-                zone_utc(), NULL,
-                "twice, at 2027-03-28T01:30:00.000+00:00 and 2027-03-28T02:30:00.000+00:00");
-    assert_says((struct trigger_source){.kind = TRIGGER_AT, .instants_ms = instants_ms, .instant_count = 3},
-                zone_utc(), "UTC",
-                "3 times, from 2027-03-28T01:30:00.000+00:00 to 2028-03-27T01:30:00.000+00:00, UTC");
+    assert_described((struct trigger_source){.kind = TRIGGER_EVERY, .period_ms = 300000}, NULL, NULL,
+                     "every 5 minutes");
+    assert_described((struct trigger_source){.kind = TRIGGER_EVERY, .period_ms = 5400000}, NULL, NULL,
+                     "every 1 hour 30 minutes");
+    assert_described(
+        (struct trigger_source){.kind = TRIGGER_AT, .instants_ms = instants_ms, .instant_count = 1}, berlin,
+        "Europe/Berlin", "once, at 2027-03-28T03:30:00.000+02:00, Europe/Berlin");
+    assert_described(
+        (struct trigger_source){.kind = TRIGGER_AT, .instants_ms = instants_ms, .instant_count = 2},
+        zone_utc(), NULL, "twice, at 2027-03-28T01:30:00.000+00:00 and 2027-03-28T02:30:00.000+00:00");
+    assert_described(
+        (struct trigger_source){.kind = TRIGGER_AT, .instants_ms = instants_ms, .instant_count = 3},
+        zone_utc(), "UTC",
+        "3 times, from 2027-03-28T01:30:00.000+00:00 to 2028-03-27T01:30:00.000+00:00, UTC");
     zone_free(berlin);
 }
 
-static void the_longest_text_ends_within_its_memory(void **state)
+static void long_description_is_truncated_safely(void **state)
 {
     (void)state;
     struct cron cron;
@@ -160,7 +163,7 @@ static void the_longest_text_ends_within_its_memory(void **state)
     assert_int_equal(strnlen(text, sizeof text), EXPLAIN_TEXT_SIZE - 1);
 }
 
-static void lists_are_told_as_people_do(void **state)
+static void lists_are_phrased_naturally(void **state)
 {
     (void)state;
     struct phrase_steps steps;
@@ -180,11 +183,11 @@ static void lists_are_told_as_people_do(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(expressions_are_put_into_words),
-        cmocka_unit_test(zone_and_spread_are_said_at_the_end),
-        cmocka_unit_test(periods_and_instants_are_put_into_words),
-        cmocka_unit_test(the_longest_text_ends_within_its_memory),
-        cmocka_unit_test(lists_are_told_as_people_do),
+        cmocka_unit_test(cron_expressions_are_described),
+        cmocka_unit_test(zone_and_spread_come_at_the_end),
+        cmocka_unit_test(periods_and_instants_are_described),
+        cmocka_unit_test(long_description_is_truncated_safely),
+        cmocka_unit_test(lists_are_phrased_naturally),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

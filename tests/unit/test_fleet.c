@@ -1,4 +1,4 @@
-// test_fleet.c - this node among the others: who counts, who may work, and whose word is taken.
+// test_fleet.c - tests this node's view of the fleet: member states, eligibility for work, and alive records.
 #include "crdt/directory.h"
 #include "crdt/directory_node.h"
 #include "gossip/gossip.h"
@@ -14,156 +14,157 @@
 
 enum { OTHER = SUPPORT_NODE + 1, THIRD };
 
-static struct support_room *const room = &support_room_fixture;
-static const struct member_alive well = {
+static struct support_room *const core = &support_room_fixture;
+static const struct member_alive healthy = {
     .incarnation = 2, .slots = 4, .takes_work = true, .clock_trusted = true, .clock_error_ms = 20};
 
-// --- the view ---
+// --- member states ---
 
-static void a_node_is_unheard_until_it_speaks_and_gone_once_it_left(void **state)
+static void state_goes_from_unheard_to_alive_to_left(void **state)
 {
     (void)state;
-    const struct node_id other = support_room_meet(room, OTHER, NULL);
+    const struct node_id other = support_room_add_peer(core, OTHER, NULL);
     const struct node_id nobody = {{9}};
-    assert_int_equal(fleet_state_of(&room->fleet, &nobody), FLEET_UNHEARD);
-    assert_int_equal(fleet_state_of(&room->fleet, &other), FLEET_ALIVE);
-    assert_true(fleet_is_counted(&room->fleet, &other) && !fleet_is_gone(&room->fleet, &other));
-    support_room_expel(room, OTHER); // whatever it says of itself
-    assert_int_equal(fleet_state_of(&room->fleet, &other), FLEET_LEFT);
-    assert_false(fleet_is_counted(&room->fleet, &other));
-    assert_true(fleet_is_gone(&room->fleet, &other));
+    assert_int_equal(fleet_state_of(&core->fleet, &nobody), FLEET_UNHEARD);
+    assert_int_equal(fleet_state_of(&core->fleet, &other), FLEET_ALIVE);
+    assert_true(fleet_is_counted(&core->fleet, &other) && !fleet_is_gone(&core->fleet, &other));
+    support_room_expel(core, OTHER); // expulsion overrides the node's own alive record
+    assert_int_equal(fleet_state_of(&core->fleet, &other), FLEET_LEFT);
+    assert_false(fleet_is_counted(&core->fleet, &other));
+    assert_true(fleet_is_gone(&core->fleet, &other));
 }
 
-static void who_is_silent_is_suspect_and_counts_until_it_is_dead(void **state)
+static void unresponsive_member_is_declared_dead(void **state)
 {
     (void)state;
-    const struct node_id other = support_room_meet(room, OTHER, NULL);
-    support_room_wait(room, &other);
-    assert_int_equal(fleet_state_of(&room->fleet, &other), FLEET_DEAD);
-    assert_true(fleet_is_gone(&room->fleet, &other));
-    assert_true(fleet_is_alone(&room->fleet));
+    const struct node_id other = support_room_add_peer(core, OTHER, NULL);
+    support_room_wait(core, &other);
+    assert_int_equal(fleet_state_of(&core->fleet, &other), FLEET_DEAD);
+    assert_true(fleet_is_gone(&core->fleet, &other));
+    assert_true(fleet_is_alone(&core->fleet));
     struct node_id ids[2];
-    assert_int_equal(fleet_list(&room->fleet, UINT64_MAX, ids, 2), 0);
+    assert_int_equal(fleet_list(&core->fleet, UINT64_MAX, ids, 2), 0);
 }
 
-static void a_full_disk_leaves_the_work_to_others_where_there_are_any(void **state)
+static void full_disk_declines_work_unless_alone(void **state)
 {
     (void)state;
-    room->self.storage = EVENT_STORAGE_FULL;
-    assert_true(fleet_takes_work(&room->fleet));
-    (void)support_room_meet(room, OTHER, NULL);
-    assert_false(fleet_takes_work(&room->fleet));
-    assert_true(fleet_keeps(&room->fleet, &room->self.id)); // records still fit into the ballast
-    room->self.storage = EVENT_STORAGE_FAILED;
-    assert_false(fleet_keeps(&room->fleet, &room->self.id));
-    room->self.storage = EVENT_STORAGE_OK;
-    assert_true(fleet_takes_work(&room->fleet));
+    core->self.storage = EVENT_STORAGE_FULL;
+    assert_true(fleet_takes_work(&core->fleet));
+    (void)support_room_add_peer(core, OTHER, NULL);
+    assert_false(fleet_takes_work(&core->fleet));
+    assert_true(
+        fleet_can_store(&core->fleet, &core->self.id)); // the reserve file still leaves space for records
+    core->self.storage = EVENT_STORAGE_FAILED;
+    assert_false(fleet_can_store(&core->fleet, &core->self.id));
+    core->self.storage = EVENT_STORAGE_OK;
+    assert_true(fleet_takes_work(&core->fleet));
 }
 
-static void each_reason_not_to_work_is_enough(void **state)
+static void any_one_condition_makes_the_node_decline_work(void **state)
 {
     (void)state;
-    room->self.drained = true;
-    assert_false(fleet_takes_work(&room->fleet));
-    room->self.drained = false;
-    room->self.slots = 0;
-    assert_false(fleet_takes_work(&room->fleet));
-    room->self.slots = 1;
-    room->self.is_expelled = true;
-    assert_false(fleet_takes_work(&room->fleet));
-    room->self.is_expelled = false;
-    room->fleet.twin.is_aside = true;
-    assert_false(fleet_takes_work(&room->fleet));
-    room->fleet.twin.is_aside = false;
-    assert_true(fleet_takes_work(&room->fleet));
+    core->self.drained = true;
+    assert_false(fleet_takes_work(&core->fleet));
+    core->self.drained = false;
+    core->self.slots = 0;
+    assert_false(fleet_takes_work(&core->fleet));
+    core->self.slots = 1;
+    core->self.is_expelled = true;
+    assert_false(fleet_takes_work(&core->fleet));
+    core->self.is_expelled = false;
+    core->fleet.twin.is_passive = true;
+    assert_false(fleet_takes_work(&core->fleet));
+    core->fleet.twin.is_passive = false;
+    assert_true(fleet_takes_work(&core->fleet));
 }
 
-static void a_clock_is_trusted_as_far_as_its_node_knows_it(void **state)
+static void clock_is_trusted_within_its_reported_error(void **state)
 {
     (void)state;
-    const struct node_id other = support_room_meet(room, OTHER, NULL);
-    assert_true(fleet_trusts_clock(&room->fleet, &other, 0));
-    (void)support_room_hear(room, OTHER, well);
-    assert_true(fleet_trusts_clock(&room->fleet, &other, 20));
-    assert_false(fleet_trusts_clock(&room->fleet, &other, 19));
-    struct member_alive unsure = well;
+    const struct node_id other = support_room_add_peer(core, OTHER, NULL);
+    assert_true(fleet_trusts_clock(&core->fleet, &other, 0));
+    (void)support_room_alive(core, OTHER, healthy);
+    assert_true(fleet_trusts_clock(&core->fleet, &other, 20));
+    assert_false(fleet_trusts_clock(&core->fleet, &other, 19));
+    struct member_alive unsure = healthy;
     unsure.incarnation++;
     unsure.clock_error_ms = CLOCK_ERROR_UNKNOWN;
-    (void)support_room_hear(room, OTHER, unsure);
-    assert_true(fleet_trusts_clock(&room->fleet, &other, 0));
-    assert_false(fleet_trusts_clock(&room->fleet, &other, UINT32_MAX - 1));
+    (void)support_room_alive(core, OTHER, unsure);
+    assert_true(fleet_trusts_clock(&core->fleet, &other, 0));
+    assert_false(fleet_trusts_clock(&core->fleet, &other, UINT32_MAX - 1));
 }
 
-static void no_more_members_are_listed_than_there_is_room_for(void **state)
+static void member_list_respects_its_capacity(void **state)
 {
     (void)state;
     struct node_id ids[3] = {{{0}}};
-    (void)support_room_meet(room, OTHER, NULL);
-    (void)support_room_meet(room, THIRD, NULL);
-    assert_int_equal(fleet_list(&room->fleet, UINT64_MAX, ids, 1), 1);
+    (void)support_room_add_peer(core, OTHER, NULL);
+    (void)support_room_add_peer(core, THIRD, NULL);
+    assert_int_equal(fleet_list(&core->fleet, UINT64_MAX, ids, 1), 1);
     assert_true(node_id_is_zero(&ids[1]));
-    assert_int_equal(fleet_list(&room->fleet, UINT64_MAX, ids, 3), 2); // without this node
+    assert_int_equal(fleet_list(&core->fleet, UINT64_MAX, ids, 3), 2); // this node is not listed
 }
 
 // --- names ---
 
-static void a_name_is_found_with_the_one_who_has_it(void **state)
+static void names_and_ids_resolve_both_ways(void **state)
 {
     (void)state;
-    const struct node_id other = support_room_meet(room, OTHER, NULL), nobody = {{0}}, stranger = {{9}};
+    const struct node_id other = support_room_add_peer(core, OTHER, NULL), nobody = {{0}}, stranger = {{9}};
     struct node_id found;
-    assert_string_equal(fleet_node_name(&room->fleet, &other), "node-101");
-    assert_string_equal(fleet_node_name(&room->fleet, &nobody), "");
-    assert_string_equal(fleet_node_name(&room->fleet, &stranger), "?");
-    assert_true(fleet_find_node(&room->fleet, "node-101", &found));
+    assert_string_equal(fleet_node_name(&core->fleet, &other), "node-101");
+    assert_string_equal(fleet_node_name(&core->fleet, &nobody), "");
+    assert_string_equal(fleet_node_name(&core->fleet, &stranger), "?");
+    assert_true(fleet_find_node(&core->fleet, "node-101", &found));
     assert_true(node_id_equal(&found, &other));
-    assert_false(fleet_find_node(&room->fleet, "node-1", &found));
+    assert_false(fleet_find_node(&core->fleet, "node-1", &found));
 }
 
-static void a_machine_that_was_let_in_is_awaited_for_a_day(void **state)
+static void admitted_node_is_expected_for_a_day(void **state)
 {
     (void)state;
-    struct support_envelope record = support_sign_node(&room->paper.alice, OTHER, NULL, 1,
-                                                       authority_log_get_head(&room->self.authority).number);
+    struct support_envelope record = support_sign_node(&core->keys.alice, OTHER, NULL, 1,
+                                                       authority_log_get_head(&core->self.authority).number);
     const struct node_id other = support_id(OTHER);
-    assert_int_equal(directory_add(&room->self.directory, &room->self.authority, buffer_view(&record.bytes)),
+    assert_int_equal(directory_add(&core->self.directory, &core->self.authority, buffer_view(&record.bytes)),
                      0);
-    const struct directory_node *node = directory_find(&room->self.directory, &other);
-    room->self.wall_ms = node->admitted_ms + 24 * 3600 * 1000;
-    assert_false(fleet_is_history(&room->fleet, node));
-    room->self.wall_ms++;
-    assert_true(fleet_is_history(&room->fleet, node));
-    (void)support_room_hear(room, OTHER, well); // it was only late
-    assert_false(fleet_is_history(&room->fleet, node));
+    const struct directory_node *node = directory_find(&core->self.directory, &other);
+    core->self.wall_ms = node->admitted_ms + 24 * 3600 * 1000;
+    assert_false(fleet_is_obsolete(&core->fleet, node));
+    core->self.wall_ms++;
+    assert_true(fleet_is_obsolete(&core->fleet, node));
+    (void)support_room_alive(core, OTHER, healthy); // the node comes online after all
+    assert_false(fleet_is_obsolete(&core->fleet, node));
     support_envelope_deinit(&record);
 }
 
 static void a_member_is_shown_as_it_last_described_itself(void **state)
 {
     (void)state;
-    struct member_alive idle = well;
+    struct member_alive idle = healthy;
     struct control_member member;
     char address[ADDRESS_TEXT_ROOM];
     idle.takes_work = false;
-    (void)support_room_meet(room, OTHER, NULL);
-    const struct node_id other = support_room_hear(room, OTHER, idle);
-    support_room_pass(room, 700);
-    fleet_show_member(&room->fleet, directory_find(&room->self.directory, &other), &member, address);
+    (void)support_room_add_peer(core, OTHER, NULL);
+    const struct node_id other = support_room_alive(core, OTHER, idle);
+    support_room_advance(core, 700);
+    fleet_show_member(&core->fleet, directory_find(&core->self.directory, &other), &member, address);
     assert_string_equal(member.name, "node-101");
     assert_string_equal(member.address, "192.0.2.101:5289");
     assert_false(member.takes_work || member.self);
     assert_int_equal(member.silent_ms, 700);
-    fleet_show_member(&room->fleet, directory_find(&room->self.directory, &room->self.id), &member, address);
+    fleet_show_member(&core->fleet, directory_find(&core->self.directory, &core->self.id), &member, address);
     assert_true(member.takes_work && member.self);
 }
 
-// --- what members say ---
+// --- alive records from members ---
 
-static struct buffer word_by(uint8_t signer_number, uint64_t incarnation)
+static struct buffer alive_record(uint8_t signer_number, uint64_t incarnation)
 {
-    const struct envelope_signer signer = support_signer(&room->self.fleet, signer_number);
+    const struct envelope_signer signer = support_signer(&core->self.fleet, signer_number);
     const struct address address = {.ip = {192, 0, 2, signer_number}, .ip_size = 4, .port = 5289};
-    struct member_alive alive = well;
+    struct member_alive alive = healthy;
     struct buffer body = {0}, envelope = {0};
     alive.generation = 1;
     alive.incarnation = incarnation;
@@ -177,84 +178,84 @@ static struct buffer word_by(uint8_t signer_number, uint64_t incarnation)
     return envelope;
 }
 
-static bool hear_of(struct bytes envelope, const struct node_id *from)
+static bool receive_alive(struct bytes envelope, const struct node_id *from)
 {
     struct gossip_record record = {.from = *from, .vouched_ms = GOSSIP_NOT_VOUCHED};
-    return fleet_take_record(&room->fleet, envelope, &record);
+    return fleet_add_record(&core->fleet, envelope, &record);
 }
 
 static uint64_t incarnation_of(const struct node_id *id)
 {
-    return gossip_find(room->fleet.gossip, id)->incarnation;
+    return gossip_find(core->fleet.gossip, id)->incarnation;
 }
 
-static void the_word_of_a_stranger_waits_and_a_forged_one_is_refused(void **state)
+static void unknown_signer_is_deferred_and_forgery_refused(void **state)
 {
     (void)state;
-    const struct node_id other = support_room_meet(room, OTHER, NULL);
-    struct buffer stranger = word_by(THIRD, 5), forged = word_by(OTHER, 5);
+    const struct node_id other = support_room_add_peer(core, OTHER, NULL);
+    struct buffer stranger = alive_record(THIRD, 5), forged = alive_record(OTHER, 5);
     forged.data[forged.size - 1] ^= 1;
-    assert_false(hear_of(buffer_view(&stranger), &other));
-    assert_int_equal(room->self.rejected, 0); // it may be a member we have not heard of
-    assert_true(hear_of(buffer_view(&forged), &other));
-    assert_true(hear_of(bytes_of_text("nonsense"), &other));
-    assert_int_equal(room->self.rejected, 2);
+    assert_false(receive_alive(buffer_view(&stranger), &other));
+    assert_int_equal(core->self.rejected, 0); // the signer may be a member that we do not know yet
+    assert_true(receive_alive(buffer_view(&forged), &other));
+    assert_true(receive_alive(bytes_of_text("nonsense"), &other));
+    assert_int_equal(core->self.rejected, 2);
     assert_int_equal(incarnation_of(&other), 1);
     buffer_deinit(&stranger);
     buffer_deinit(&forged);
 }
 
-static void what_is_known_or_older_costs_no_signature(void **state)
+static void known_or_older_record_skips_verification(void **state)
 {
     (void)state;
-    const struct node_id other = support_room_meet(room, OTHER, NULL);
-    struct buffer newer = word_by(OTHER, 7), older = word_by(OTHER, 6);
-    assert_true(hear_of(buffer_view(&newer), &other));
-    assert_int_equal(room->self.effort.signatures, 1);
+    const struct node_id other = support_room_add_peer(core, OTHER, NULL);
+    struct buffer newer = alive_record(OTHER, 7), older = alive_record(OTHER, 6);
+    assert_true(receive_alive(buffer_view(&newer), &other));
+    assert_int_equal(core->self.effort.signatures, 1);
     assert_int_equal(incarnation_of(&other), 7);
-    assert_true(hear_of(buffer_view(&newer), &other));
-    assert_true(hear_of(buffer_view(&older), &other));
-    assert_int_equal(room->self.effort.signatures, 1);
+    assert_true(receive_alive(buffer_view(&newer), &other));
+    assert_true(receive_alive(buffer_view(&older), &other));
+    assert_int_equal(core->self.effort.signatures, 1);
     assert_int_equal(incarnation_of(&other), 7);
     buffer_deinit(&newer);
     buffer_deinit(&older);
 }
 
-static void whoever_was_expelled_has_no_word(void **state)
+static void record_of_expelled_node_is_rejected(void **state)
 {
     (void)state;
-    const struct node_id other = support_room_meet(room, OTHER, NULL);
-    struct buffer word = word_by(OTHER, 7);
-    support_room_expel(room, OTHER);
-    assert_true(hear_of(buffer_view(&word), &other));
-    assert_int_equal(room->self.rejected, 1);
+    const struct node_id other = support_room_add_peer(core, OTHER, NULL);
+    struct buffer record = alive_record(OTHER, 7);
+    support_room_expel(core, OTHER);
+    assert_true(receive_alive(buffer_view(&record), &other));
+    assert_int_equal(core->self.rejected, 1);
     assert_int_equal(incarnation_of(&other), 1);
-    buffer_deinit(&word);
+    buffer_deinit(&record);
 }
 
-// --- what this node says ---
+// --- this node's own record and stored members ---
 
-static void this_node_says_what_others_go_by(void **state)
+static void own_alive_record_reflects_local_state(void **state)
 {
     (void)state;
-    room->self.storage = EVENT_STORAGE_FAILED;
-    const struct member_alive alive = fleet_describe_self(&room->fleet, 3);
+    core->self.storage = EVENT_STORAGE_FAILED;
+    const struct member_alive alive = fleet_describe_self(&core->fleet, 3);
     assert_int_equal(alive.incarnation, 3);
     assert_false(alive.takes_work);
     assert_int_equal(alive.storage, MEMBER_STORAGE_FAILED);
-    assert_int_equal(alive.authority_number, authority_log_get_head(&room->self.authority).number);
+    assert_int_equal(alive.authority_number, authority_log_get_head(&core->self.authority).number);
 }
 
-static void what_a_member_last_said_is_kept_under_its_id_until_it_is_forgotten(void **state)
+static void member_record_is_stored_and_deleted_by_id(void **state)
 {
     (void)state;
     const struct node_id other = {{0xab, 0xcd}};
-    fleet_write_member(&room->fleet, &other, EFFECT_WRITE_MAY, bytes_of_text("word"));
-    const struct effect *effect = support_room_next(room, EFFECT_STORE);
+    fleet_write_member(&core->fleet, &other, EFFECT_WRITE_MAY, bytes_of_text("word"));
+    const struct effect *effect = support_room_next(core, EFFECT_STORE);
     assert_memory_equal(effect->is.write.key, "member/abcd00", 13);
     assert_int_equal(effect->is.write.value.size, 4);
-    fleet_write_member(&room->fleet, &other, EFFECT_WRITE_MUST, (struct bytes){0});
-    effect = support_room_next(room, EFFECT_STORE);
+    fleet_write_member(&core->fleet, &other, EFFECT_WRITE_MUST, (struct bytes){0});
+    effect = support_room_next(core, EFFECT_STORE);
     assert_memory_equal(effect->is.write.key, "member/abcd00", 13);
     assert_int_equal(effect->is.write.value.size, 0);
     assert_int_equal(effect->is.write.class, EFFECT_WRITE_MUST);
@@ -263,20 +264,20 @@ static void what_a_member_last_said_is_kept_under_its_id_until_it_is_forgotten(v
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        SUPPORT_ROOM_TEST(a_node_is_unheard_until_it_speaks_and_gone_once_it_left),
-        SUPPORT_ROOM_TEST(who_is_silent_is_suspect_and_counts_until_it_is_dead),
-        SUPPORT_ROOM_TEST(a_full_disk_leaves_the_work_to_others_where_there_are_any),
-        SUPPORT_ROOM_TEST(each_reason_not_to_work_is_enough),
-        SUPPORT_ROOM_TEST(a_clock_is_trusted_as_far_as_its_node_knows_it),
-        SUPPORT_ROOM_TEST(no_more_members_are_listed_than_there_is_room_for),
-        SUPPORT_ROOM_TEST(a_name_is_found_with_the_one_who_has_it),
-        SUPPORT_ROOM_TEST(a_machine_that_was_let_in_is_awaited_for_a_day),
+        SUPPORT_ROOM_TEST(state_goes_from_unheard_to_alive_to_left),
+        SUPPORT_ROOM_TEST(unresponsive_member_is_declared_dead),
+        SUPPORT_ROOM_TEST(full_disk_declines_work_unless_alone),
+        SUPPORT_ROOM_TEST(any_one_condition_makes_the_node_decline_work),
+        SUPPORT_ROOM_TEST(clock_is_trusted_within_its_reported_error),
+        SUPPORT_ROOM_TEST(member_list_respects_its_capacity),
+        SUPPORT_ROOM_TEST(names_and_ids_resolve_both_ways),
+        SUPPORT_ROOM_TEST(admitted_node_is_expected_for_a_day),
         SUPPORT_ROOM_TEST(a_member_is_shown_as_it_last_described_itself),
-        SUPPORT_ROOM_TEST(the_word_of_a_stranger_waits_and_a_forged_one_is_refused),
-        SUPPORT_ROOM_TEST(what_is_known_or_older_costs_no_signature),
-        SUPPORT_ROOM_TEST(whoever_was_expelled_has_no_word),
-        SUPPORT_ROOM_TEST(this_node_says_what_others_go_by),
-        SUPPORT_ROOM_TEST(what_a_member_last_said_is_kept_under_its_id_until_it_is_forgotten),
+        SUPPORT_ROOM_TEST(unknown_signer_is_deferred_and_forgery_refused),
+        SUPPORT_ROOM_TEST(known_or_older_record_skips_verification),
+        SUPPORT_ROOM_TEST(record_of_expelled_node_is_rejected),
+        SUPPORT_ROOM_TEST(own_alive_record_reflects_local_state),
+        SUPPORT_ROOM_TEST(member_record_is_stored_and_deleted_by_id),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

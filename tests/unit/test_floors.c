@@ -1,5 +1,5 @@
-// test_floors.c - the least the runner believes: it rises, survives restarts, and only a revocation lowers
-// it.
+// test_floors.c - tests the runner's rollback guard: it only advances, survives restarts, and is lowered only
+// by a revocation.
 #include "node/io/runner/trust/floors.h"
 
 #include <fcntl.h>
@@ -103,13 +103,13 @@ static bool is_in_force(struct world *world, uint64_t number)
            floors_has_definition(&world->floors, &by.id);
 }
 
-static void definitions_rise_by_life_version_stamp_and_id(void **state)
+static void newest_is_by_incarnation_version_stamp_and_id(void **state)
 {
     struct world *world = *state;
     assert_int_equal(define(world, 1, 2, 5), 0);
     assert_int_equal(define(world, 1, 2, 5), FLOORS_KNOWN);
     assert_int_equal(define(world, 1, 1, 9), FLOORS_SUPERSEDED);
-    assert_int_equal(define(world, 1, 2, 4), FLOORS_SUPERSEDED); // a conflict: the higher id is in force
+    assert_int_equal(define(world, 1, 2, 4), FLOORS_SUPERSEDED); // in a conflict, the higher record id wins
     assert_int_equal(define(world, 1, 2, 6), 0);
     assert_true(is_in_force(world, 6));
     struct floors_signed old = by_number(5);
@@ -120,24 +120,24 @@ static void definitions_rise_by_life_version_stamp_and_id(void **state)
     assert_int_equal(define(world, 1, 2, 6), FLOORS_SUPERSEDED);
 }
 
-static void a_delete_beats_every_edit_of_its_life(void **state)
+static void deletion_supersedes_all_edits_of_incarnation(void **state)
 {
     struct world *world = *state;
     assert_int_equal(define(world, 1, 1, 1), 0);
     assert_int_equal(remove_job(world, 2), 0);
     assert_int_equal(remove_job(world, 2), FLOORS_KNOWN);
-    assert_int_equal(floor_life(find(world)), 2);
+    assert_int_equal(floors_incarnation(find(world)), 2);
     assert_int_equal(define(world, 1, 99, 2), FLOORS_SUPERSEDED);
     reopen(world);
-    assert_int_equal(floor_life(find(world)), 2);
+    assert_int_equal(floors_incarnation(find(world)), 2);
     assert_int_equal(define(world, 1, 99, 2), FLOORS_SUPERSEDED);
     assert_int_equal(define(world, 3, 1, 3), 0);
-    assert_int_equal(floor_life(find(world)), 3);
+    assert_int_equal(floors_incarnation(find(world)), 3);
     assert_int_equal(remove_job(world, 4), 0);
     assert_int_equal(remove_job(world, 2), FLOORS_SUPERSEDED);
 }
 
-static void a_name_never_seen_has_no_floor_and_names_do_not_run_together(void **state)
+static void lookup_needs_exact_namespace_and_name(void **state)
 {
     struct world *world = *state;
     assert_null(find(world));
@@ -147,52 +147,54 @@ static void a_name_never_seen_has_no_floor_and_names_do_not_run_together(void **
     assert_non_null(find(world));
 }
 
-static void pauses_count_for_their_life_until_lifted_or_over(void **state)
+static void pause_lasts_until_resume_expiry_or_deletion(void **state)
 {
     struct world *world = *state;
     assert_int_equal(define(world, 1, 1, 1), 0);
     assert_int_equal(pause_job(world, 1, 10), 0);
     assert_int_equal(pause_job(world, 1, 10), FLOORS_KNOWN);
-    assert_int_equal(lift(world, 1, 11, SUPPORT_STAMP), 0); // of another pause
-    assert_true(floor_is_paused(find(world), SUPPORT_WALL_MS));
+    assert_int_equal(lift(world, 1, 11, SUPPORT_STAMP), 0); // resumes a different pause
+    assert_true(floors_is_paused(find(world), SUPPORT_WALL_MS));
     reopen(world);
-    assert_true(floor_is_paused(find(world), SUPPORT_WALL_MS));
-    assert_int_equal(pause_job(world, 1, 11), 0); // comes after its resume
+    assert_true(floors_is_paused(find(world), SUPPORT_WALL_MS));
+    assert_int_equal(pause_job(world, 1, 11), 0); // this pause arrives after its resume
     assert_int_equal(lift(world, 1, 10, SUPPORT_STAMP), 0);
-    assert_false(floor_is_paused(find(world), SUPPORT_WALL_MS));
+    assert_false(floors_is_paused(find(world), SUPPORT_WALL_MS));
     struct pause timed = {
         .namespace_name = "main", .name = "job", .life = 1, .until_ms = SUPPORT_WALL_MS + 10};
     struct floors_signed by = by_number(12);
     assert_int_equal(floors_pause(&world->floors, &timed, &by), 0);
-    assert_true(floor_is_paused(find(world), SUPPORT_WALL_MS));
-    assert_false(floor_is_paused(find(world), SUPPORT_WALL_MS + 10));
+    assert_true(floors_is_paused(find(world), SUPPORT_WALL_MS));
+    assert_false(floors_is_paused(find(world), SUPPORT_WALL_MS + 10));
     assert_int_equal(pause_job(world, 1, 13), 0);
     assert_int_equal(remove_job(world, 2), 0);
     assert_int_equal(define(world, 3, 1, 2), 0);
-    assert_false(floor_is_paused(find(world), SUPPORT_WALL_MS)); // another life
+    // Pauses do not carry over to a new incarnation
+    assert_false(floors_is_paused(find(world), SUPPORT_WALL_MS));
     assert_int_equal(pause_job(world, 1, 14), FLOORS_SUPERSEDED);
 }
 
-static void forgetting_old_pauses_never_starts_a_job(void **state)
+static void pruning_old_pauses_never_resumes_a_job(void **state)
 {
     struct world *world = *state;
     assert_int_equal(define(world, 1, 1, 1), 0);
-    assert_int_equal(pause_job(world, 1, 9999), 0); // stays open all the time
+    assert_int_equal(pause_job(world, 1, 9999), 0); // this pause stays active throughout the loop
     for (uint64_t i = 1; i <= 2 * FLOORS_PAUSE_COUNT_MAX; i++) {
         assert_int_equal(pause_job(world, 1, i + 10), 0);
         assert_int_equal(lift(world, 1, i + 10, SUPPORT_STAMP + i), 0);
-        assert_true(floor_is_paused(find(world), SUPPORT_WALL_MS));
+        assert_true(floors_is_paused(find(world), SUPPORT_WALL_MS));
         assert_true(find(world)->pause_count + find(world)->lift_count <= FLOORS_PAUSE_COUNT_MAX);
         if (i % 256 == 0)
             assert_int_equal(floors_sync(&world->floors), 0);
     }
     assert_int_equal(lift(world, 1, 9999, SUPPORT_STAMP + 99999), 0);
-    assert_false(floor_is_paused(find(world), SUPPORT_WALL_MS));
-    assert_int_equal(pause_job(world, 1, 11), 0); // shown again, long forgotten: stops
-    assert_true(floor_is_paused(find(world), SUPPORT_WALL_MS));
+    assert_false(floors_is_paused(find(world), SUPPORT_WALL_MS));
+    // Replaying a pruned pause pauses the job again, which is safe
+    assert_int_equal(pause_job(world, 1, 11), 0);
+    assert_true(floors_is_paused(find(world), SUPPORT_WALL_MS));
 }
 
-static void open_pauses_are_never_forgotten(void **state)
+static void active_pauses_are_never_pruned(void **state)
 {
     struct world *world = *state;
     int outcome = 0;
@@ -201,10 +203,10 @@ static void open_pauses_are_never_forgotten(void **state)
     while (outcome == 0 && count <= FLOORS_PAUSE_COUNT_MAX)
         outcome = pause_job(world, 1, 10 + count++);
     assert_int_equal(outcome, FLOORS_FULL);
-    assert_true(floor_is_paused(find(world), SUPPORT_WALL_MS));
+    assert_true(floors_is_paused(find(world), SUPPORT_WALL_MS));
 }
 
-static void only_a_revocation_lowers(void **state)
+static void only_a_revocation_lowers_the_guard(void **state)
 {
     struct world *world = *state;
     struct support_trust trust;
@@ -217,8 +219,8 @@ static void only_a_revocation_lowers(void **state)
     assert_int_equal(pause_job(world, 1, 10), 0);
     assert_int_equal(lift(world, 1, 10, support_stamp(5000)), 0);
     assert_int_equal(floors_recheck(&world->floors, &trust.log), 0);
-    assert_int_equal(floor_life(find(world)), 1);
-    assert_false(floor_is_paused(find(world), SUPPORT_WALL_MS));
+    assert_int_equal(floors_incarnation(find(world)), 1);
+    assert_false(floors_is_paused(find(world), SUPPORT_WALL_MS));
     assert_int_equal(remove_job(world, 4), 0);
     const struct floors_signed pause = by_number(10);
     const struct record_prefix keep[] = {support_prefix(&by.id), support_prefix(&pause.id)};
@@ -227,12 +229,13 @@ static void only_a_revocation_lowers(void **state)
     entry.revoke.keep_count = 2;
     support_trust_entry(&trust, entry, NULL);
     assert_int_equal(floors_recheck(&world->floors, &trust.log), 0);
-    assert_int_equal(floor_life(find(world)), 1); // named: keeps its place; the delete is void
+    // The revocation keeps the definition but voids the deletion
+    assert_int_equal(floors_incarnation(find(world)), 1);
     support_trust_entry(&trust, support_revoke(SUPPORT_BOB, support_stamp(1000)), NULL);
     assert_int_equal(floors_recheck(&world->floors, &trust.log), 0);
-    assert_int_equal(floor_life(find(world)), 0);
+    assert_int_equal(floors_incarnation(find(world)), 0);
     reopen(world);
-    assert_int_equal(floor_life(find(world)), 0);
+    assert_int_equal(floors_incarnation(find(world)), 0);
     support_trust_deinit(&trust);
 }
 
@@ -263,7 +266,7 @@ static void many_names_are_kept_and_the_file_is_rewritten(void **state)
     }
 }
 
-static void the_cache_of_definitions_gives_up_the_one_not_used_for_longest(void **state)
+static void definition_cache_evicts_least_recently_used(void **state)
 {
     struct definition_cache cache = {0};
     struct envelope_signer signer = support_signer(NULL, SUPPORT_ALICE);
@@ -284,7 +287,7 @@ static void the_cache_of_definitions_gives_up_the_one_not_used_for_longest(void 
         definition_cache_add(&cache, &id, &envelope);
         if (i == 0)
             first = id;
-        assert_non_null(definition_cache_find(&cache, &first)); // used all the time
+        assert_non_null(definition_cache_find(&cache, &first)); // keeps the first entry recently used
         assert_true(cache.bytes <= DEFINITION_CACHE_SIZE_MAX);
         buffer_deinit(&bytes);
     }
@@ -299,15 +302,15 @@ int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
     const struct CMUnitTest tests[] = {
-        TEST(definitions_rise_by_life_version_stamp_and_id),
-        TEST(a_delete_beats_every_edit_of_its_life),
-        TEST(a_name_never_seen_has_no_floor_and_names_do_not_run_together),
-        TEST(pauses_count_for_their_life_until_lifted_or_over),
-        TEST(forgetting_old_pauses_never_starts_a_job),
-        TEST(open_pauses_are_never_forgotten),
-        TEST(only_a_revocation_lowers),
+        TEST(newest_is_by_incarnation_version_stamp_and_id),
+        TEST(deletion_supersedes_all_edits_of_incarnation),
+        TEST(lookup_needs_exact_namespace_and_name),
+        TEST(pause_lasts_until_resume_expiry_or_deletion),
+        TEST(pruning_old_pauses_never_resumes_a_job),
+        TEST(active_pauses_are_never_pruned),
+        TEST(only_a_revocation_lowers_the_guard),
         TEST(many_names_are_kept_and_the_file_is_rewritten),
-        cmocka_unit_test(the_cache_of_definitions_gives_up_the_one_not_used_for_longest),
+        cmocka_unit_test(definition_cache_evicts_least_recently_used),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,5 +1,5 @@
-// test_forecast.c - what a forecast says beside times, and that it ends. That the times come true is in
-// test_discipline.c and test_queue.c.
+// test_forecast.c - the `behind` and `is_guess` fields of forecasts, and termination on large queues. The
+// predicted times are checked in test_discipline.c and test_queue.c.
 #include "node/core/queue/forecast.h"
 
 #include <setjmp.h>
@@ -9,7 +9,7 @@
 
 #include "tests/unit/support_queue.h"
 
-#define ADD(demand, ...) support_queue_add(&queue, demand, (struct queue_wish){__VA_ARGS__}, NOW_MS)
+#define ADD(demand, ...) support_queue_add(&queue, demand, (struct queue_params){__VA_ARGS__}, NOW_MS)
 
 enum { NOW_MS = 1000, DAY_MS = 86400000 };
 
@@ -24,7 +24,7 @@ static int end_both(void **state)
     return 0;
 }
 
-static void it_says_behind_whom_a_run_waits_and_what_rests_on_a_guess(void **state)
+static void forecast_reports_blockers_and_guesses(void **state)
 {
     (void)state;
     support_queue_init(&queue, "slots=1", "fifo");
@@ -44,7 +44,7 @@ static void it_says_behind_whom_a_run_waits_and_what_rests_on_a_guess(void **sta
     }
 }
 
-static void what_starts_at_once_is_behind_nobody_though_it_is_frozen_later(void **state)
+static void immediate_start_has_no_blocker_even_if_frozen_later(void **state)
 {
     (void)state;
     support_queue_init(&queue, "slots=1", "round-robin:1s");
@@ -55,7 +55,7 @@ static void what_starts_at_once_is_behind_nobody_though_it_is_frozen_later(void 
     assert_ptr_equal(forecast.items[1].behind, first);
 }
 
-static void the_end_of_a_run_that_outran_its_length_is_a_guess(void **state)
+static void end_of_an_overrunning_run_is_a_guess(void **state)
 {
     (void)state;
     support_queue_init(&queue, "slots=1", "fifo");
@@ -68,7 +68,7 @@ static void the_end_of_a_run_that_outran_its_length_is_a_guess(void **state)
     assert_true(forecast.items[0].is_guess && forecast.items[1].is_guess);
 }
 
-static void where_nothing_can_start_there_is_no_telling(void **state)
+static void no_prediction_if_nothing_can_start(void **state)
 {
     (void)state;
     support_queue_init(&queue, "slots=1", "fifo");
@@ -78,7 +78,7 @@ static void where_nothing_can_start_there_is_no_telling(void **state)
     assert_true(forecast.count == 1 && !forecast.items[0].start_ms && !forecast.items[0].end_ms);
 }
 
-// Slice by slice this would be thirty billion moves.
+// Simulating every slice would take thirty billion moves.
 static void round_robin_with_runs_of_days_is_guessed(void **state)
 {
     uint64_t last_ms = 0;
@@ -95,7 +95,7 @@ static void round_robin_with_runs_of_days_is_guessed(void **state)
     assert_int_equal(last_ms, NOW_MS + (uint64_t)FORECAST_COUNT_MAX * 2 * DAY_MS);
 }
 
-static void of_a_thousand_different_demands_the_first_are_foreseen(void **state)
+static void many_distinct_demands_limit_the_forecast(void **state)
 {
     static const char *const DISCIPLINES[] = {"fifo", "priority",         "sjf",
                                               "srtf", "round-robin:10ms", "weighted"};
@@ -121,12 +121,12 @@ int main(void)
 {
 #define TEST(name) cmocka_unit_test_teardown(name, end_both)
     const struct CMUnitTest tests[] = {
-        TEST(it_says_behind_whom_a_run_waits_and_what_rests_on_a_guess),
-        TEST(what_starts_at_once_is_behind_nobody_though_it_is_frozen_later),
-        TEST(the_end_of_a_run_that_outran_its_length_is_a_guess),
-        TEST(where_nothing_can_start_there_is_no_telling),
+        TEST(forecast_reports_blockers_and_guesses),
+        TEST(immediate_start_has_no_blocker_even_if_frozen_later),
+        TEST(end_of_an_overrunning_run_is_a_guess),
+        TEST(no_prediction_if_nothing_can_start),
         TEST(round_robin_with_runs_of_days_is_guessed),
-        TEST(of_a_thousand_different_demands_the_first_are_foreseen),
+        TEST(many_distinct_demands_limit_the_forecast),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,6 +1,7 @@
-// test_format.c - the bytes of every kind of record, pinned: signed formats must not change by accident.
+// test_format.c - golden test of the encoding of every record kind, so that signed formats do not change by
+// accident.
 //
-// A line changes only together with the format itself, on purpose, before the first release.
+// Change an entry only for a deliberate format change, and only before the first release.
 #include "tests/unit/support_records.h"
 
 #include <setjmp.h>
@@ -11,8 +12,8 @@
 
 static const struct {
     enum envelope_kind kind;
-    size_t size;           // of the body
-    const char *beginning; // of the record id
+    size_t size;           // size of the body in bytes
+    const char *id_prefix; // first 8 bytes of the record id, in hex
 } pinned[] = {
     {ENVELOPE_GENESIS, 64, "552c714eb7074334"},    {ENVELOPE_AUTHORITY, 88, "7e3e1939bfcbd498"},
     {ENVELOPE_INVITE, 86, "0b7a4d9ac0d36fcf"},     {ENVELOPE_ADMISSION, 103, "18e08b070ada7d9d"},
@@ -26,7 +27,7 @@ static const struct {
     {ENVELOPE_SEGMENT, 109, "1ed552fa9c3d48d6"},
 };
 
-static void bodies_are_what_they_were(void **state)
+static void record_encodings_are_unchanged(void **state)
 {
     (void)state;
     struct envelope_signer signer = support_signer(NULL, 1);
@@ -37,9 +38,9 @@ static void bodies_are_what_they_were(void **state)
         support_body(pinned[i].kind, &body);
         struct record_id id = envelope_sign(&signer, pinned[i].kind, buffer_view(&body), &record);
         hex_encode(id.hash.b, 8, text);
-        if (body.size != pinned[i].size || strcmp(text, pinned[i].beginning) != 0)
-            fail_msg("kind %02x has become {0x%02x, %zu, \"%s\"}", pinned[i].kind, pinned[i].kind, body.size,
-                     text);
+        if (body.size != pinned[i].size || strcmp(text, pinned[i].id_prefix) != 0)
+            fail_msg("encoding of kind %02x changed to {0x%02x, %zu, \"%s\"}", pinned[i].kind, pinned[i].kind,
+                     body.size, text);
         buffer_deinit(&body);
         buffer_deinit(&record);
     }
@@ -48,7 +49,7 @@ static void bodies_are_what_they_were(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(bodies_are_what_they_were),
+        cmocka_unit_test(record_encodings_are_unchanged),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

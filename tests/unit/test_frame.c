@@ -1,4 +1,5 @@
-// test_frame.c - frames between runner and network process: what goes in comes out, nothing else gets in.
+// test_frame.c - tests that frames between the runner and the network process round-trip, and that malformed
+// ones are rejected.
 #include "proto/frame.h"
 
 #include <setjmp.h>
@@ -29,7 +30,7 @@ static struct frame full_frame(enum frame_kind kind)
         .reason = "due time is not one of the trigger's",
         .pid = 4711,
         .started_ms = 1790000000200,
-        .taken = {70000, 5},
+        .consumed = {70000, 5},
         .ended_ms = 1790000000300,
         .status = LEDGER_TIMEOUT,
         .exit_code = -1,
@@ -68,7 +69,7 @@ static void every_kind_survives_the_round_trip(void **state)
     }
 }
 
-static void a_start_carries_each_of_its_fields(void **state)
+static void start_frame_carries_all_fields(void **state)
 {
     (void)state;
     struct frame frame = full_frame(FRAME_START), decoded;
@@ -88,7 +89,7 @@ static void a_start_carries_each_of_its_fields(void **state)
     buffer_deinit(&out);
 }
 
-static void an_end_carries_each_of_its_fields(void **state)
+static void ended_frame_carries_all_fields(void **state)
 {
     (void)state;
     struct frame frame = full_frame(FRAME_ENDED), decoded;
@@ -104,7 +105,7 @@ static void an_end_carries_each_of_its_fields(void **state)
     buffer_deinit(&out);
 }
 
-static void a_frame_cut_or_lengthened_is_malformed(void **state)
+static void truncated_or_padded_frame_is_malformed(void **state)
 {
     (void)state;
     for (int kind = 1; kind < FRAME_KIND_COUNT; kind++) {
@@ -112,7 +113,7 @@ static void a_frame_cut_or_lengthened_is_malformed(void **state)
         struct buffer out = {0};
         frame_encode(&frame, &out);
         bool open_ended =
-            kind == FRAME_RECORD || kind == FRAME_SHOW || kind == FRAME_ZONE || kind == FRAME_ENDED_ACK;
+            kind == FRAME_RECORD || kind == FRAME_PROOF || kind == FRAME_ZONE || kind == FRAME_ENDED_ACK;
         size_t fixed = open_ended ? out.size - frame.data.size : out.size;
         for (size_t size = 0; size < fixed; size++)
             assert_int_equal(frame_decode(bytes_of(out.data, size), &decoded), FRAME_MALFORMED);
@@ -148,7 +149,7 @@ static void numbers_out_of_range_are_malformed(void **state)
     bad = good;
     bad.trigger = LIMIT_TRIGGER_COUNT_MAX;
     assert_int_equal(decode_start(&bad), FRAME_MALFORMED);
-    bad.trigger = FRAME_TRIGGER_ORDER;
+    bad.trigger = FRAME_TRIGGER_MANUAL;
     assert_int_equal(decode_start(&bad), 0);
     bad = good;
     bad.cause = (enum frame_cause)FRAME_CAUSE_COUNT;
@@ -157,7 +158,7 @@ static void numbers_out_of_range_are_malformed(void **state)
     assert_int_equal(decode_start(&bad), FRAME_MALFORMED);
 }
 
-static void a_part_travels_and_is_one_of_its_count(void **state)
+static void task_number_round_trips_and_is_range_checked(void **state)
 {
     (void)state;
     struct frame frame = full_frame(FRAME_RUNNING), decoded;
@@ -175,7 +176,7 @@ static void a_part_travels_and_is_one_of_its_count(void **state)
     assert_int_equal(decode_start(&frame.start), FRAME_MALFORMED);
 }
 
-static void unknown_kinds_and_giants_are_malformed(void **state)
+static void unknown_and_oversized_frames_are_malformed(void **state)
 {
     (void)state;
     struct frame decoded;
@@ -198,7 +199,7 @@ static void a_name_with_a_zero_byte_or_too_long_is_malformed(void **state)
 {
     (void)state;
     struct frame decoded;
-    uint8_t text[200] = {FRAME_ZONE_WANT, 3, 'U', 0, 'C'};
+    uint8_t text[200] = {FRAME_ZONE_REQUEST, 3, 'U', 0, 'C'};
     assert_int_equal(frame_decode(bytes_of(text, 5), &decoded), FRAME_MALFORMED);
     text[3] = 'T';
     assert_int_equal(frame_decode(bytes_of(text, 5), &decoded), 0);
@@ -214,12 +215,12 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(every_kind_survives_the_round_trip),
-        cmocka_unit_test(a_start_carries_each_of_its_fields),
-        cmocka_unit_test(an_end_carries_each_of_its_fields),
-        cmocka_unit_test(a_frame_cut_or_lengthened_is_malformed),
+        cmocka_unit_test(start_frame_carries_all_fields),
+        cmocka_unit_test(ended_frame_carries_all_fields),
+        cmocka_unit_test(truncated_or_padded_frame_is_malformed),
         cmocka_unit_test(numbers_out_of_range_are_malformed),
-        cmocka_unit_test(a_part_travels_and_is_one_of_its_count),
-        cmocka_unit_test(unknown_kinds_and_giants_are_malformed),
+        cmocka_unit_test(task_number_round_trips_and_is_range_checked),
+        cmocka_unit_test(unknown_and_oversized_frames_are_malformed),
         cmocka_unit_test(a_name_with_a_zero_byte_or_too_long_is_malformed),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

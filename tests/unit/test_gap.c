@@ -15,12 +15,12 @@ static void waking_in_time_is_no_gap(void **state)
     (void)state;
     struct gap gap = {0};
     gap_sleep(&gap, 1000 * MS);
-    assert_int_equal(gap_wake(&gap, 400 * MS), 0); // a packet came
+    assert_int_equal(gap_wake(&gap, 400 * MS), 0); // woken early, as by a packet
     gap_sleep(&gap, 1000 * MS);
     assert_int_equal(gap_wake(&gap, 1000 * MS), 0);
 }
 
-static void sleeping_longer_than_asked_is_told_once(void **state)
+static void late_wakeup_is_reported_once(void **state)
 {
     (void)state;
     struct gap gap = {0};
@@ -29,7 +29,7 @@ static void sleeping_longer_than_asked_is_told_once(void **state)
     assert_int_equal(gap_wake(&gap, 31000 * MS), 0);
 }
 
-static void being_stopped_amid_work_is_a_gap_too(void **state)
+static void stop_between_events_is_a_gap(void **state)
 {
     (void)state;
     struct gap gap = {0};
@@ -38,7 +38,7 @@ static void being_stopped_amid_work_is_a_gap_too(void **state)
     assert_int_equal(gap_wake(&gap, 5900 * MS), 5000);
 }
 
-static void computing_for_long_is_no_gap(void **state)
+static void cpu_time_is_not_a_gap(void **state)
 {
     (void)state;
     struct gap gap = {0};
@@ -46,11 +46,11 @@ static void computing_for_long_is_no_gap(void **state)
     assert_int_equal(gap_wake(&gap, 900 * MS), 0);
     gap_work(&gap, 4000 * MS);
     assert_int_equal(gap_wake(&gap, 4900 * MS), 0);
-    gap_work(&gap, 2000 * MS); // of the three seconds until the next event
+    gap_work(&gap, 2000 * MS); // two of the next three seconds are CPU time
     assert_int_equal(gap_wake(&gap, 7900 * MS), 1000);
 }
 
-static void before_the_first_sleep_nothing_is_known(void **state)
+static void no_gap_before_first_sleep(void **state)
 {
     (void)state;
     struct gap gap = {0};
@@ -82,8 +82,8 @@ static void before_sleep(uv_prepare_t *prepare)
     turn->until_ms = gap_until_ms(&turn->beat);
 }
 
-// Else each sleep after it would be taken for one too long.
-static void a_descriptor_that_was_started_shortens_no_sleep(void **state)
+// If a new poll handle shortened the planned sleep, the following sleep would be reported as a gap.
+static void new_poll_handle_does_not_shorten_planned_sleep(void **state)
 {
     (void)state;
     uv_loop_t loop;
@@ -113,11 +113,11 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(waking_in_time_is_no_gap),
-        cmocka_unit_test(sleeping_longer_than_asked_is_told_once),
-        cmocka_unit_test(being_stopped_amid_work_is_a_gap_too),
-        cmocka_unit_test(computing_for_long_is_no_gap),
-        cmocka_unit_test(before_the_first_sleep_nothing_is_known),
-        cmocka_unit_test(a_descriptor_that_was_started_shortens_no_sleep),
+        cmocka_unit_test(late_wakeup_is_reported_once),
+        cmocka_unit_test(stop_between_events_is_a_gap),
+        cmocka_unit_test(cpu_time_is_not_a_gap),
+        cmocka_unit_test(no_gap_before_first_sleep),
+        cmocka_unit_test(new_poll_handle_does_not_shorten_planned_sleep),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

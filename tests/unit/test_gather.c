@@ -1,4 +1,4 @@
-// test_gather.c - what several nodes say of the same due times becomes one row for each.
+// test_gather.c - tests merging the history records of several nodes into one row per due time.
 #include "crdt/stamp.h"
 #include "node/core/calendar/due.h"
 #include "node/core/calendar/trigger_error.h"
@@ -23,11 +23,11 @@ static struct ledger_occurrence occurrence_at(int64_t due_ms)
     return (struct ledger_occurrence){.job = "main/a", .life = 1, .schedule_version = 1, .due_ms = due_ms};
 }
 
-// Due times each second, from first to last.
-static void judge(struct history *gather, const struct node_id *judge, enum ledger_status status,
-                  int64_t first_ms, int64_t last_ms)
+// Adds a skip record that covers one due time per second from `first_ms` to `last_ms`.
+static void add_skip(struct history *gather, const struct node_id *signer, enum ledger_status status,
+                     int64_t first_ms, int64_t last_ms)
 {
-    struct event_row row = {.kind = EVENT_ROW_VERDICT, .signer = *judge};
+    struct event_row row = {.kind = EVENT_ROW_VERDICT, .signer = *signer};
     row.is.verdict = (struct ledger_verdict){.occurrence = occurrence_at(first_ms),
                                              .last_due_ms = last_ms,
                                              .count = (uint64_t)((last_ms - first_ms) / SECOND_MS) + 1,
@@ -50,20 +50,21 @@ static void run(struct history *gather, const struct node_id *node, enum ledger_
     history_row(gather, &row, &row.signer);
 }
 
-static const struct due *know_no_trigger(const void *context, const struct history_due *stretch)
+static const struct due *know_no_trigger(const void *context, const struct history_due *range)
 {
     (void)context;
-    (void)stretch;
+    (void)range;
     return NULL;
 }
 
-static const struct due *know_this_trigger(const void *context, const struct history_due *stretch)
+static const struct due *know_this_trigger(const void *context, const struct history_due *range)
 {
-    (void)stretch;
+    (void)range;
     return context;
 }
 
-// "first-last status" of each row, oldest first, times in seconds.
+// Asserts that the rows, oldest first and formatted as "FIRST-LAST STATUS" in seconds, equal `expected`.
+// Frees the history.
 static void assert_rows(struct history *gather, const char *expected)
 {
     char text[512] = "";
@@ -81,28 +82,28 @@ static void assert_rows(struct history *gather, const char *expected)
     history_deinit(gather);
 }
 
-static void a_stretch_that_overlaps_nothing_stays_whole(void **state)
+static void range_without_overlap_is_not_split(void **state)
 {
     (void)state;
     struct history gather = {0};
-    judge(&gather, &anna, LEDGER_MISSED, 10000, 14000);
-    judge(&gather, &anna, LEDGER_MISSED, 15000, 16000);
-    history_part(&gather, know_no_trigger, NULL);
+    add_skip(&gather, &anna, LEDGER_MISSED, 10000, 14000);
+    add_skip(&gather, &anna, LEDGER_MISSED, 15000, 16000);
+    history_split(&gather, know_no_trigger, NULL);
     assert_rows(&gather, "10-14 missed, 15-16 missed");
 }
 
-static void what_ran_elsewhere_parts_a_stretch(void **state)
+static void run_on_another_node_splits_a_range(void **state)
 {
     (void)state;
     struct history gather = {0};
     run(&gather, &bert, LEDGER_OK, 12000);
-    judge(&gather, &anna, LEDGER_MISSED, 10000, 14000);
+    add_skip(&gather, &anna, LEDGER_MISSED, 10000, 14000);
     run(&gather, &bert, LEDGER_FAILED, 10000);
-    history_part(&gather, know_no_trigger, NULL);
+    history_split(&gather, know_no_trigger, NULL);
     assert_rows(&gather, "10-10 failed, 11-11 missed, 12-12 ok, 13-14 missed");
 }
 
-static void a_claim_that_never_ended_takes_the_verdict(void **state)
+static void open_claim_takes_the_status_of_its_range(void **state)
 {
     (void)state;
     struct history gather = {0};
@@ -110,20 +111,20 @@ static void a_claim_that_never_ended_takes_the_verdict(void **state)
     row.is.claim =
         (struct ledger_claim){.occurrence = occurrence_at(11000), .executor = anna, .attempt = 1, .count = 1};
     history_row(&gather, &row, &row.signer);
-    judge(&gather, &bert, LEDGER_LOST, 10000, 12000);
-    history_part(&gather, know_no_trigger, NULL);
+    add_skip(&gather, &bert, LEDGER_LOST, 10000, 12000);
+    history_split(&gather, know_no_trigger, NULL);
     assert_rows(&gather, "10-10 lost, 11-11 lost, 12-12 lost");
 }
 
-static void stretches_of_two_judges_become_one_row_a_due_time(void **state)
+static void overlapping_ranges_list_each_due_time_once(void **state)
 {
     (void)state;
     for (int swapped = 0; swapped < 2; swapped++) {
         struct history gather = {0};
-        judge(&gather, swapped ? &bert : &anna, LEDGER_MISSED, 10000, swapped ? 18000 : 14000);
-        judge(&gather, swapped ? &anna : &bert, LEDGER_MISSED, 10000, swapped ? 14000 : 18000);
-        judge(&gather, &bert, LEDGER_SKIPPED, 13000, 15000);
-        history_part(&gather, know_no_trigger, NULL);
+        add_skip(&gather, swapped ? &bert : &anna, LEDGER_MISSED, 10000, swapped ? 18000 : 14000);
+        add_skip(&gather, swapped ? &anna : &bert, LEDGER_MISSED, 10000, swapped ? 14000 : 18000);
+        add_skip(&gather, &bert, LEDGER_SKIPPED, 13000, 15000);
+        history_split(&gather, know_no_trigger, NULL);
         assert_rows(&gather, "10-12 missed, 13-15 skipped, 16-18 missed");
     }
 }
@@ -139,20 +140,20 @@ static struct due *every_second(int64_t since_ms)
     return trigger;
 }
 
-static void a_known_trigger_says_where_the_pieces_begin(void **state)
+static void known_trigger_determines_split_points(void **state)
 {
     (void)state;
     struct due *trigger = every_second(0);
     struct history gather = {0};
-    judge(&gather, &anna, LEDGER_MISSED, 10000, 40000);
+    add_skip(&gather, &anna, LEDGER_MISSED, 10000, 40000);
     run(&gather, &bert, LEDGER_OK, 20000);
     run(&gather, &bert, LEDGER_OK, 40000);
-    history_part(&gather, know_this_trigger, trigger);
+    history_split(&gather, know_this_trigger, trigger);
     assert_rows(&gather, "10-19 missed, 20-20 ok, 21-39 missed, 40-40 ok");
     due_free(trigger);
 }
 
-static void the_run_that_decides_is_the_same_whatever_came_first(void **state)
+static void deciding_run_is_independent_of_row_order(void **state)
 {
     (void)state;
     struct history one = {0}, other = {0};
@@ -166,7 +167,7 @@ static void the_run_that_decides_is_the_same_whatever_came_first(void **state)
     history_deinit(&other);
 }
 
-static void the_reason_is_the_same_whatever_came_first(void **state)
+static void reason_is_independent_of_row_order(void **state)
 {
     (void)state;
     for (int first = 0; first < 2; first++) {
@@ -187,18 +188,18 @@ static void the_reason_is_the_same_whatever_came_first(void **state)
     }
 }
 
-static void another_job_is_another_matter(void **state)
+static void other_jobs_do_not_split_a_range(void **state)
 {
     (void)state;
     struct history gather = {0};
-    judge(&gather, &anna, LEDGER_MISSED, 10000, 12000);
+    add_skip(&gather, &anna, LEDGER_MISSED, 10000, 12000);
     run(&gather, &bert, LEDGER_OK, 11000);
     memcpy(gather.items[1].job, "main/b", sizeof "main/b");
-    history_part(&gather, know_no_trigger, NULL);
+    history_split(&gather, know_no_trigger, NULL);
     assert_rows(&gather, "10-12 missed, 11-11 ok");
 }
 
-// The ends of anna's runs of the seconds 10 to 14, as one item.
+// Returns one range result for anna's five runs at seconds 10 to 14.
 static struct event_row range_of_anna(void)
 {
     static const uint32_t late_ms[4] = {1, 2, 3, 4}, took_ms[4] = {50, 60, 70, 80};
@@ -218,7 +219,7 @@ static struct event_row range_of_anna(void)
     return row;
 }
 
-static void a_range_is_a_row_a_due_time_each_with_its_own_times(void **state)
+static void range_result_expands_to_one_row_per_due_time(void **state)
 {
     (void)state;
     struct history gather = {0};
@@ -235,7 +236,7 @@ static void a_range_is_a_row_a_due_time_each_with_its_own_times(void **state)
     history_deinit(&gather);
 }
 
-static void a_due_time_of_a_range_that_also_ran_elsewhere_is_doubled(void **state)
+static void duplicate_run_within_a_range_is_detected(void **state)
 {
     (void)state;
     for (int order = 0; order < 2; order++) {
@@ -255,7 +256,7 @@ static void a_due_time_of_a_range_that_also_ran_elsewhere_is_doubled(void **stat
     }
 }
 
-static void copies_are_the_disks_that_have_what_decides(void **state)
+static void copies_count_nodes_with_the_deciding_record(void **state)
 {
     (void)state;
     struct history gather = {0};
@@ -275,31 +276,32 @@ static void copies_are_the_disks_that_have_what_decides(void **state)
     history_row(&gather, &claim, &carl);
     history_row(&gather, &row, &anna);
     history_row(&gather, &row, &bert);
-    history_row(&gather, &row, &bert); // told twice is held once
+    history_row(&gather, &row, &bert); // a repeated row does not count as another copy
     history_sort(&gather);
     assert_int_equal(gather.count, 6);
-    assert_int_equal(history_copy_count(&gather.items[0]), 3); // claimed only
+    assert_int_equal(history_copy_count(&gather.items[0]), 3); // this due time has a claim but no result
     for (size_t i = 1; i < 6; i++)
         assert_int_equal(history_copy_count(&gather.items[i]), 2);
     history_deinit(&gather);
 }
 
-// Seed 1110008683: a clock that was behind had made something due.
-static void what_was_judged_before_the_schedule_began_is_no_neighbour(void **state)
+// Regression test for seed 1110008683: a slow clock produced a due time before the schedule began, which must
+// not merge with later ranges.
+static void skip_before_schedule_start_is_not_merged(void **state)
 {
     (void)state;
     struct due *trigger = every_second(99500);
     struct history gather = {0};
-    judge(&gather, &anna, LEDGER_MISSED, 10000, 10000);
-    judge(&gather, &anna, LEDGER_MISSED, 100000, 103000);
-    judge(&gather, &anna, LEDGER_MISSED, 104000, 105000);
-    history_join(&gather, know_this_trigger, trigger);
+    add_skip(&gather, &anna, LEDGER_MISSED, 10000, 10000);
+    add_skip(&gather, &anna, LEDGER_MISSED, 100000, 103000);
+    add_skip(&gather, &anna, LEDGER_MISSED, 104000, 105000);
+    history_merge(&gather, know_this_trigger, trigger);
     assert_rows(&gather, "10-10 missed, 100-105 missed");
     due_free(trigger);
 }
 
-// known.c and history.c keep different things of a due time, but never differ in what became of it.
-static void people_are_told_the_status_that_the_scheduler_knows(void **state)
+// known.c and history.c store different data for a due time, but they must always agree on its status.
+static void history_status_matches_the_attempt_table(void **state)
 {
     (void)state;
     const struct ledger_occurrence occurrence = occurrence_at(SECOND_MS);
@@ -321,7 +323,7 @@ static void people_are_told_the_status_that_the_scheduler_knows(void **state)
                                                                .last_due_ms = SECOND_MS,
                                                                .count = 1,
                                                                .status = verdict});
-                judge(&gather, &anna, verdict, SECOND_MS, SECOND_MS);
+                add_skip(&gather, &anna, verdict, SECOND_MS, SECOND_MS);
                 assert_int_equal(gather.count, 1);
                 assert_int_equal(history_status(&gather.items[0]), known_find(&known, &key)->status);
                 history_deinit(&gather);
@@ -332,19 +334,19 @@ static void people_are_told_the_status_that_the_scheduler_knows(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_stretch_that_overlaps_nothing_stays_whole),
-        cmocka_unit_test(what_ran_elsewhere_parts_a_stretch),
-        cmocka_unit_test(a_claim_that_never_ended_takes_the_verdict),
-        cmocka_unit_test(stretches_of_two_judges_become_one_row_a_due_time),
-        cmocka_unit_test(a_known_trigger_says_where_the_pieces_begin),
-        cmocka_unit_test(the_run_that_decides_is_the_same_whatever_came_first),
-        cmocka_unit_test(the_reason_is_the_same_whatever_came_first),
-        cmocka_unit_test(another_job_is_another_matter),
-        cmocka_unit_test(a_range_is_a_row_a_due_time_each_with_its_own_times),
-        cmocka_unit_test(a_due_time_of_a_range_that_also_ran_elsewhere_is_doubled),
-        cmocka_unit_test(copies_are_the_disks_that_have_what_decides),
-        cmocka_unit_test(what_was_judged_before_the_schedule_began_is_no_neighbour),
-        cmocka_unit_test(people_are_told_the_status_that_the_scheduler_knows),
+        cmocka_unit_test(range_without_overlap_is_not_split),
+        cmocka_unit_test(run_on_another_node_splits_a_range),
+        cmocka_unit_test(open_claim_takes_the_status_of_its_range),
+        cmocka_unit_test(overlapping_ranges_list_each_due_time_once),
+        cmocka_unit_test(known_trigger_determines_split_points),
+        cmocka_unit_test(deciding_run_is_independent_of_row_order),
+        cmocka_unit_test(reason_is_independent_of_row_order),
+        cmocka_unit_test(other_jobs_do_not_split_a_range),
+        cmocka_unit_test(range_result_expands_to_one_row_per_due_time),
+        cmocka_unit_test(duplicate_run_within_a_range_is_detected),
+        cmocka_unit_test(copies_count_nodes_with_the_deciding_record),
+        cmocka_unit_test(skip_before_schedule_start_is_not_merged),
+        cmocka_unit_test(history_status_matches_the_attempt_table),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,4 +1,4 @@
-// test_gossip.c - stories of fleets in virtual time: joining, dying, sleeping, coming apart, healing.
+// test_gossip.c - membership scenarios in virtual time: joins, crashes, suspensions, partitions and healing.
 #include "gossip/state.h"
 #include "tests/unit/support_gossip.h"
 
@@ -13,16 +13,16 @@ static struct support_fleet *formed(size_t count, uint64_t seed)
 {
     struct support_fleet *fleet = support_fleet_new(count, seed);
     support_fleet_form(fleet);
-    support_fleet_run(fleet, 3000 + 2000 * count); // everybody has asked everybody
+    support_fleet_run(fleet, 3000 + 2000 * count); // long enough for every node to probe all others
     return fleet;
 }
 
-static void say(const char *what, uint64_t ms)
+static void report(const char *what, uint64_t ms)
 {
     printf("    %-62s %6llu ms\n", what, (unsigned long long)ms);
 }
 
-static bool anybody_doubts(const struct support_fleet *fleet, size_t subject)
+static bool any_suspects(const struct support_fleet *fleet, size_t subject)
 {
     for (size_t i = 0; i < fleet->count; i++)
         if (i != subject && fleet->nodes[i].gossip &&
@@ -31,7 +31,7 @@ static bool anybody_doubts(const struct support_fleet *fleet, size_t subject)
     return false;
 }
 
-static bool anybody_thinks_dead(const struct support_fleet *fleet, size_t subject)
+static bool any_marks_dead(const struct support_fleet *fleet, size_t subject)
 {
     for (size_t i = 0; i < fleet->count; i++)
         if (i != subject && fleet->nodes[i].gossip &&
@@ -40,9 +40,9 @@ static bool anybody_thinks_dead(const struct support_fleet *fleet, size_t subjec
     return false;
 }
 
-static bool nobody_doubts(const struct support_fleet *fleet, size_t subject)
+static bool none_suspects(const struct support_fleet *fleet, size_t subject)
 {
-    return !anybody_doubts(fleet, subject);
+    return !any_suspects(fleet, subject);
 }
 
 static bool is_settled(const struct support_fleet *fleet, size_t i)
@@ -77,32 +77,32 @@ static void join_all_at_once(size_t count, uint64_t limit_ms)
     char what[64];
     for (size_t i = 0; i < fleet->count; i++)
         support_fleet_start(fleet, i, i ? 0 : SUPPORT_NOBODY);
-    uint64_t took_ms = support_fleet_run_until(fleet, support_all_count_all, 0, limit_ms);
-    snprintf(what, sizeof what, "%zu join at once through one seed, all count all", count);
-    say(what, took_ms);
+    uint64_t took_ms = support_fleet_run_until(fleet, support_converged, 0, limit_ms);
+    snprintf(what, sizeof what, "%zu nodes join through one seed and converge", count);
+    report(what, took_ms);
     assert_in_range(took_ms, 0, limit_ms);
     support_fleet_free(fleet);
 }
 
-static void twenty_joining_at_once_all_see_twenty(void **state)
+static void twenty_concurrent_joins_converge(void **state)
 {
     (void)state;
     join_all_at_once(20, 5000);
 }
 
-static void a_hundred_joining_at_once_all_see_a_hundred(void **state)
+static void hundred_concurrent_joins_converge(void **state)
 {
     (void)state;
     join_all_at_once(100, 5000);
 }
 
-static void everybody_hears_of_a_newcomer_without_any_repair(void **state)
+static void join_spreads_without_anti_entropy(void **state)
 {
     (void)state;
     struct support_fleet *fleet = support_fleet_new(20, 17);
     for (size_t i = 0; i < 19; i++)
         support_fleet_start(fleet, i, i ? 0 : SUPPORT_NOBODY);
-    assert_true(support_fleet_run_until(fleet, support_all_count_all, 0, 5000) <= 5000);
+    assert_true(support_fleet_run_until(fleet, support_converged, 0, 5000) <= 5000);
     support_fleet_run(fleet, 20000);
     fleet->repairs = false;
     support_fleet_start(fleet, 19, 4);
@@ -125,18 +125,18 @@ static void kill_in_a_fleet_of(size_t count, size_t times, uint64_t limit_ms)
         worst_ms = MAX_OF(worst_ms, took_ms);
         sum_ms += took_ms;
         support_fleet_start(fleet, victim, (int)((victim + 1) % count));
-        assert_true(support_fleet_run_until(fleet, support_all_count_all, 0, 5000) <= 5000);
+        assert_true(support_fleet_run_until(fleet, support_converged, 0, 5000) <= 5000);
         support_fleet_run(fleet, 2000 * count);
     }
-    snprintf(what, sizeof what, "%zu nodes, one killed, all know (mean of %zu)", count, times);
-    say(what, sum_ms / times);
-    snprintf(what, sizeof what, "%zu nodes, one killed, all know (worst)", count);
-    say(what, worst_ms);
+    snprintf(what, sizeof what, "%zu nodes, one killed, detected by all (mean of %zu)", count, times);
+    report(what, sum_ms / times);
+    snprintf(what, sizeof what, "%zu nodes, one killed, detected by all (worst)", count);
+    report(what, worst_ms);
     assert_in_range(worst_ms, suspicion_minimum_ms(count), limit_ms);
     support_fleet_free(fleet);
 }
 
-static void a_killed_node_is_dead_for_all_after_the_suspicion_time(void **state)
+static void killed_node_is_dead_after_suspicion_timeout(void **state)
 {
     (void)state;
     kill_in_a_fleet_of(3, 10, 8000);
@@ -144,39 +144,39 @@ static void a_killed_node_is_dead_for_all_after_the_suspicion_time(void **state)
     kill_in_a_fleet_of(100, 3, 9000);
 }
 
-static void a_wrong_suspicion_is_refuted_at_once(void **state)
+static void false_suspicion_is_refuted_quickly(void **state)
 {
     (void)state;
     struct support_fleet *fleet = formed(20, 3);
-    struct buffer lie = {0};
-    support_fleet_sign_suspicion(fleet, 4, 7, &lie);
-    support_fleet_hand(fleet, 4, 9, buffer_view(&lie));
-    assert_true(anybody_doubts(fleet, 7));
-    uint64_t took_ms = support_fleet_run_until(fleet, nobody_doubts, 7, 2000);
+    struct buffer forged = {0};
+    support_fleet_sign_suspicion(fleet, 4, 7, &forged);
+    support_fleet_inject(fleet, 4, 9, buffer_view(&forged));
+    assert_true(any_suspects(fleet, 7));
+    uint64_t took_ms = support_fleet_run_until(fleet, none_suspects, 7, 2000);
     support_fleet_run(fleet, 20000);
-    say("20 nodes, a wrong suspicion, nobody doubts any more", took_ms);
+    report("20 nodes, false suspicion cleared everywhere", took_ms);
     assert_in_range(took_ms, 1, 1000);
-    assert_false(anybody_doubts(fleet, 7));
+    assert_false(any_suspects(fleet, 7));
     for (size_t i = 0; i < fleet->count; i++)
         assert_int_equal(support_fleet_view(fleet, i, 7)->incarnation, 2);
-    buffer_deinit(&lie);
+    buffer_deinit(&forged);
     support_fleet_free(fleet);
 }
 
-static void helpers_bridge_a_one_way_cut(void **state)
+static void indirect_probes_survive_one_way_loss(void **state)
 {
     (void)state;
     struct support_fleet *fleet = formed(8, 4);
     fleet->is_cut[2][5] = true;
     for (size_t second = 0; second < 120; second++) {
         support_fleet_run(fleet, 1000);
-        assert_false(anybody_doubts(fleet, 5) || anybody_doubts(fleet, 2));
+        assert_false(any_suspects(fleet, 5) || any_suspects(fleet, 2));
     }
     assert_int_equal(suspicions_signed(fleet), 0);
     support_fleet_free(fleet);
 }
 
-// Datagrams between `i` and all from `from` on are lost, both ways; streams get through.
+// Drops datagrams in both directions between node `i` and all nodes from `from` on. Streams still work.
 static void block(struct support_fleet *fleet, size_t i, size_t from)
 {
     fleet->has_streams = true;
@@ -184,32 +184,32 @@ static void block(struct support_fleet *fleet, size_t i, size_t from)
         fleet->is_blocked[i][k] = fleet->is_blocked[k][i] = k != i;
 }
 
-static void two_nodes_without_datagrams_between_them_live_by_streams(void **state)
+static void two_nodes_without_udp_stay_alive_over_streams(void **state)
 {
     (void)state;
     struct support_fleet *fleet = formed(2, 18);
     block(fleet, 0, 1);
     support_fleet_run(fleet, 120000);
     assert_int_equal(suspicions_signed(fleet), 0);
-    assert_true(support_all_count_all(fleet, 0));
+    assert_true(support_converged(fleet, 0));
     support_fleet_free(fleet);
 }
 
-static void a_node_without_any_datagrams_lives_by_streams(void **state)
+static void node_without_udp_stays_alive_over_streams(void **state)
 {
     (void)state;
     struct support_fleet *fleet = formed(7, 19);
     block(fleet, 3, 0);
     support_fleet_run(fleet, 180000);
     for (size_t i = 0; i < 7; i++)
-        assert_false(anybody_thinks_dead(fleet, i));
-    assert_true(support_all_count_all(fleet, 0));
-    support_fleet_kill(fleet, 5); // and it learns who dies
+        assert_false(any_marks_dead(fleet, i));
+    assert_true(support_converged(fleet, 0));
+    support_fleet_kill(fleet, 5); // the node without UDP must still learn of the death
     assert_true(support_fleet_run_until(fleet, support_all_know_dead, 5, 60000) != UINT64_MAX);
     support_fleet_free(fleet);
 }
 
-static void a_dead_node_without_datagrams_dies_all_the_same(void **state)
+static void crash_of_node_without_udp_is_detected(void **state)
 {
     (void)state;
     struct support_fleet *fleet = formed(5, 20);
@@ -218,12 +218,12 @@ static void a_dead_node_without_datagrams_dies_all_the_same(void **state)
     support_fleet_kill(fleet, 2);
     uint64_t took_ms = support_fleet_run_until(fleet, support_all_know_dead, 2, 60000);
     assert_true(took_ms < 15000);
-    support_fleet_start(fleet, 2, 0); // it comes back, and is let in over a stream
-    assert_true(support_fleet_run_until(fleet, support_all_count_all, 0, 60000) != UINT64_MAX);
+    support_fleet_start(fleet, 2, 0); // the node restarts and rejoins over a stream
+    assert_true(support_fleet_run_until(fleet, support_converged, 0, 60000) != UINT64_MAX);
     support_fleet_free(fleet);
 }
 
-static void five_percent_loss_kills_nobody(void **state)
+static void five_percent_loss_causes_no_deaths(void **state)
 {
     (void)state;
     struct support_fleet *fleet = formed(20, 5);
@@ -231,14 +231,14 @@ static void five_percent_loss_kills_nobody(void **state)
     for (size_t second = 0; second < 300; second++) {
         support_fleet_run(fleet, 1000);
         for (size_t i = 0; i < fleet->count; i++)
-            assert_false(anybody_thinks_dead(fleet, i));
+            assert_false(any_marks_dead(fleet, i));
     }
     printf("    %-62s %6llu\n", "20 nodes, 5 % loss, refutations in 300 s",
            (unsigned long long)refutations(fleet));
     support_fleet_free(fleet);
 }
 
-static void a_sleeper_wakes_and_accuses_nobody(void **state)
+static void resumed_node_signs_no_suspicions(void **state)
 {
     (void)state;
     struct support_fleet *fleet = formed(8, 6);
@@ -247,20 +247,20 @@ static void a_sleeper_wakes_and_accuses_nobody(void **state)
     support_fleet_run(fleet, 20000);
     size_t before = fleet->nodes[3].suspicions_signed;
     support_fleet_continue(fleet, 3);
-    assert_false(support_fleet_counts(fleet, 3, 0)); // everybody has to be heard again
-    uint64_t took_ms = support_fleet_run_until(fleet, support_all_count_all, 0, 5000);
-    say("8 nodes, one wakes after 30 s, all count all", took_ms);
+    assert_false(support_fleet_counts(fleet, 3, 0)); // all members must be confirmed again
+    uint64_t took_ms = support_fleet_run_until(fleet, support_converged, 0, 5000);
+    report("8 nodes, one resumes after 30 s, converged", took_ms);
     assert_in_range(took_ms, 0, 2000);
     for (size_t second = 0; second < 20; second++) {
         support_fleet_run(fleet, 1000);
         for (size_t i = 0; i < fleet->count; i++)
-            assert_false(anybody_doubts(fleet, i));
+            assert_false(any_suspects(fleet, i));
     }
     assert_int_equal(fleet->nodes[3].suspicions_signed, before);
     support_fleet_free(fleet);
 }
 
-static void a_short_sleep_is_no_death(void **state)
+static void short_suspension_causes_no_death(void **state)
 {
     (void)state;
     struct support_fleet *fleet = formed(8, 7);
@@ -271,7 +271,7 @@ static void a_short_sleep_is_no_death(void **state)
         for (size_t moment = 0; moment < 50; moment++) {
             support_fleet_run(fleet, 100);
             for (size_t i = 0; i < fleet->count; i++)
-                assert_false(anybody_thinks_dead(fleet, i));
+                assert_false(any_marks_dead(fleet, i));
         }
     }
     support_fleet_free(fleet);
@@ -281,21 +281,21 @@ static void split_and_heal(size_t count, size_t border, uint64_t limit_ms)
 {
     struct support_fleet *fleet = formed(count, 8);
     char what[64];
-    support_fleet_split(fleet, border, true);
+    support_fleet_partition(fleet, border, true);
     support_fleet_run(fleet, 60000);
     for (size_t i = 0; i < count; i++) {
         assert_int_equal(support_fleet_counts(fleet, 0, i), i < border);
         assert_int_equal(support_fleet_counts(fleet, count - 1, i), i >= border);
     }
-    support_fleet_split(fleet, border, false);
-    uint64_t took_ms = support_fleet_run_until(fleet, support_all_count_all, 0, 60000);
-    snprintf(what, sizeof what, "%zu and %zu nodes, healed after 60 s apart", border, count - border);
-    say(what, took_ms);
+    support_fleet_partition(fleet, border, false);
+    uint64_t took_ms = support_fleet_run_until(fleet, support_converged, 0, 60000);
+    snprintf(what, sizeof what, "%zu and %zu nodes, healed after a 60 s partition", border, count - border);
+    report(what, took_ms);
     assert_in_range(took_ms, 0, limit_ms);
     support_fleet_free(fleet);
 }
 
-static void both_sides_of_a_split_go_on_and_find_each_other(void **state)
+static void partition_is_detected_and_heals(void **state)
 {
     (void)state;
     split_and_heal(3, 1, 10000);
@@ -303,16 +303,16 @@ static void both_sides_of_a_split_go_on_and_find_each_other(void **state)
     split_and_heal(100, 1, 10000);
 }
 
-static void a_split_heals_by_refutation_alone(void **state)
+static void partition_heals_by_refutation_alone(void **state)
 {
     (void)state;
     struct support_fleet *fleet = formed(10, 15);
     fleet->repairs = false;
-    support_fleet_split(fleet, 5, true);
+    support_fleet_partition(fleet, 5, true);
     support_fleet_run(fleet, 60000);
-    support_fleet_split(fleet, 5, false);
-    uint64_t took_ms = support_fleet_run_until(fleet, support_all_count_all, 0, 60000);
-    say("5 and 5 nodes, healed without any repair", took_ms);
+    support_fleet_partition(fleet, 5, false);
+    uint64_t took_ms = support_fleet_run_until(fleet, support_converged, 0, 60000);
+    report("5 and 5 nodes, healed without anti-entropy", took_ms);
     assert_in_range(took_ms, 0, 20000);
     support_fleet_free(fleet);
 }
@@ -323,28 +323,28 @@ static void cut_off(struct support_fleet *fleet, size_t i, bool is_cut)
         fleet->is_cut[i][j] = fleet->is_cut[j][i] = is_cut;
 }
 
-static void who_missed_a_refutation_gets_it_when_it_repeats_the_accusation(void **state)
+static void stale_suspicion_is_answered_with_the_refutation(void **state)
 {
     (void)state;
     struct support_fleet *fleet = formed(8, 16);
-    struct buffer lie = {0};
+    struct buffer forged = {0};
     fleet->repairs = false;
     cut_off(fleet, 3, true);
-    support_fleet_sign_suspicion(fleet, 4, 7, &lie);
-    support_fleet_hand(fleet, 4, 3, buffer_view(&lie));
-    support_fleet_hand(fleet, 4, 5, buffer_view(&lie));
-    support_fleet_run(fleet, 900); // the others are done with it
+    support_fleet_sign_suspicion(fleet, 4, 7, &forged);
+    support_fleet_inject(fleet, 4, 3, buffer_view(&forged));
+    support_fleet_inject(fleet, 4, 5, buffer_view(&forged));
+    support_fleet_run(fleet, 900); // long enough for the others to finish gossiping the refutation
     assert_int_equal(support_fleet_view(fleet, 0, 7)->incarnation, 2);
     assert_int_equal(support_fleet_view(fleet, 3, 7)->state, MEMBERS_SUSPECT);
     cut_off(fleet, 3, false);
-    uint64_t took_ms = support_fleet_run_until(fleet, nobody_doubts, 7, 20000);
-    assert_in_range(took_ms, 1, 11000); // before the time of the suspicion is over
+    uint64_t took_ms = support_fleet_run_until(fleet, none_suspects, 7, 20000);
+    assert_in_range(took_ms, 1, 11000); // before the suspicion times out
     assert_int_equal(support_fleet_view(fleet, 3, 7)->incarnation, 2);
-    buffer_deinit(&lie);
+    buffer_deinit(&forged);
     support_fleet_free(fleet);
 }
 
-static void a_quick_restart_is_heard_at_once_whatever_was_under_way(void **state)
+static void restart_is_seen_quickly_despite_pending_probes(void **state)
 {
     (void)state;
     uint64_t worst_ms = 0;
@@ -353,28 +353,28 @@ static void a_quick_restart_is_heard_at_once_whatever_was_under_way(void **state
         support_fleet_kill(fleet, 1);
         support_fleet_run(fleet, 5000 + 37 * seed);
         support_fleet_start(fleet, 1, 0);
-        uint64_t took_ms = support_fleet_run_until(fleet, support_all_count_all, 0, 5000);
+        uint64_t took_ms = support_fleet_run_until(fleet, support_converged, 0, 5000);
         worst_ms = MAX_OF(worst_ms, took_ms);
         support_fleet_free(fleet);
     }
-    say("3 nodes, one restarts, all count it (worst of 30)", worst_ms);
+    report("3 nodes, one restarts, converged (worst of 30)", worst_ms);
     assert_in_range(worst_ms, 1, 500);
 }
 
-static void the_last_one_left_goes_on_alone(void **state)
+static void sole_survivor_detects_all_deaths(void **state)
 {
     (void)state;
     struct support_fleet *fleet = formed(20, 9);
     for (size_t i = 1; i < fleet->count; i++)
         support_fleet_kill(fleet, i);
     uint64_t took_ms = support_fleet_run_until(fleet, is_alone, 0, 60000);
-    say("19 of 20 killed at once, the last one knows", took_ms);
+    report("19 of 20 killed at once, detected by the survivor", took_ms);
     assert_in_range(took_ms, 0, 12000);
     assert_true(gossip_is_isolated(fleet->nodes[0].gossip));
     support_fleet_free(fleet);
 }
 
-static void a_node_that_boots_alone_settles_and_accuses_nobody(void **state)
+static void lone_node_settles_without_suspicions(void **state)
 {
     (void)state;
     struct support_fleet *fleet = formed(8, 10);
@@ -384,15 +384,15 @@ static void a_node_that_boots_alone_settles_and_accuses_nobody(void **state)
     assert_false(is_settled(fleet, 2));
     assert_false(support_fleet_counts(fleet, 2, 3));
     uint64_t took_ms = support_fleet_run_until(fleet, is_settled, 2, 60000);
-    say("a lone boot that remembers 7 settles", took_ms);
+    report("node starts alone with 7 saved members, settled", took_ms);
     assert_in_range(took_ms, 1000, 2 * suspicion_minimum_ms(8) + 3000);
     assert_true(is_alone(fleet, 2));
     assert_int_equal(fleet->nodes[2].suspicions_signed, 0);
     support_fleet_free(fleet);
 }
 
-// Whoever asks is there: it need not be asked as well.
-static void of_two_who_start_one_asks(void **state)
+// A ping proves that its sender is alive, so the receiver need not ping back.
+static void starting_pairs_ping_in_one_direction_only(void **state)
 {
     (void)state;
     struct support_fleet *fleet = formed(40, 3);
@@ -403,22 +403,23 @@ static void of_two_who_start_one_asks(void **state)
         fleet->nodes[i].sent_packets = 0;
         support_fleet_start(fleet, i, SUPPORT_NOBODY);
     }
-    assert_true(support_fleet_run_until(fleet, support_all_count_all, 0, 5000) <= 5000);
+    assert_true(support_fleet_run_until(fleet, support_converged, 0, 5000) <= 5000);
     for (size_t i = 0; i < fleet->count; i++)
         packets += fleet->nodes[i].sent_packets;
-    print_message("    40 start at once and know each other          %8zu packets\n", packets);
-    assert_in_range(packets, 1, 40 * 39 * 2); // if both asked, it would be more
+    print_message("    40 known members start at once %8zu packets\n", packets);
+    assert_in_range(packets, 1, 40 * 39 * 2); // pings in both directions would exceed this
     support_fleet_free(fleet);
 }
 
-// Each ping that stopped the one before would ask for a session, whose answer would bring the next ping.
-static void who_answers_twice_from_one_place_is_pinged_there_once(void **state)
+// If each contact replaced the pending ping, every new ping would start a handshake whose answer triggers
+// another ping.
+static void repeated_contact_at_one_address_sends_one_ping(void **state)
 {
     (void)state;
     struct support_fleet *fleet = formed(3, 21);
     struct gossip *gossip = fleet->nodes[0].gossip;
     members_find(&gossip->members, &fleet->nodes[1].id)->reached =
-        (struct address){0}; // others vouched for it
+        (struct address){0}; // as if only other nodes had vouched for it
     gossip_add_contact(gossip, &fleet->nodes[1].id, &fleet->nodes[1].address);
     uint32_t pings = gossip->probe.sequence;
     gossip_add_contact(gossip, &fleet->nodes[1].id, &fleet->nodes[1].address);
@@ -426,7 +427,7 @@ static void who_answers_twice_from_one_place_is_pinged_there_once(void **state)
     support_fleet_free(fleet);
 }
 
-// Node 1 tells node 0 that it knows of an ack of node 2 so long ago.
+// Makes node 1 report to node 0 that node 2 sent an ack `age_ms` ago.
 static void vouch(struct support_fleet *fleet, uint64_t age_ms)
 {
     struct buffer envelope = {0};
@@ -438,7 +439,7 @@ static void vouch(struct support_fleet *fleet, uint64_t age_ms)
     support_fleet_sign_alive(fleet, 2, 1, &envelope);
     record.envelope = buffer_view(&envelope);
     assert_int_equal(gossip_add_alive(fleet->nodes[0].gossip, &record, &alive), CLAIMS_KNOWN);
-    support_fleet_settle(fleet, 0);
+    support_fleet_flush(fleet, 0);
     buffer_deinit(&envelope);
 }
 
@@ -448,13 +449,13 @@ static bool is_quietly_dead(const struct support_fleet *fleet, size_t subject)
     return node && node->state == MEMBERS_DEAD && !node->accusation_count;
 }
 
-static void an_ack_from_before_its_death_revives_nobody(void **state)
+static void ack_older_than_death_does_not_revive_member(void **state)
 {
     (void)state;
     struct support_fleet *fleet = formed(3, 18);
     support_fleet_kill(fleet, 0);
     support_fleet_kill(fleet, 2);
-    fleet->is_cut[1][0] = true; // what node 1 accuses does not get through
+    fleet->is_cut[1][0] = true; // keeps node 1's suspicions from reaching node 0
     support_fleet_start(fleet, 0, SUPPORT_NOBODY);
     assert_true(support_fleet_run_until(fleet, is_quietly_dead, 2, 20000) <= 20000);
     fleet->is_cut[1][0] = false;
@@ -476,20 +477,20 @@ static void a_booted_node_settles_when_all_answered(void **state)
     struct support_fleet *fleet = formed(8, 11);
     support_fleet_kill(fleet, 2);
     support_fleet_run(fleet, 20000);
-    support_fleet_start(fleet, 2, SUPPORT_NOBODY); // it remembers the others
+    support_fleet_start(fleet, 2, SUPPORT_NOBODY); // no seed is needed, because the members were saved
     uint64_t took_ms = support_fleet_run_until(fleet, is_settled, 2, 60000);
-    say("a boot among 7 that it remembers settles", took_ms);
+    report("node restarts among 7 saved members, settled", took_ms);
     assert_in_range(took_ms, 1, 500);
-    assert_true(support_fleet_run_until(fleet, support_all_count_all, 0, 1000) <= 1000);
+    assert_true(support_fleet_run_until(fleet, support_converged, 0, 1000) <= 1000);
     support_fleet_free(fleet);
 }
 
-static bool is_known_anew(const struct support_fleet *fleet, size_t subject)
+static bool is_restart_seen(const struct support_fleet *fleet, size_t subject)
 {
     for (size_t i = 0; i < fleet->count; i++)
         if (support_fleet_view(fleet, i, subject)->generation != 2)
             return false;
-    return support_all_count_all(fleet, 0);
+    return support_converged(fleet, 0);
 }
 
 static void a_restart_within_the_suspicion_time_is_noticed_by_generation(void **state)
@@ -499,10 +500,10 @@ static void a_restart_within_the_suspicion_time_is_noticed_by_generation(void **
     support_fleet_kill(fleet, 2);
     support_fleet_run(fleet, 1800);
     support_fleet_start(fleet, 2, SUPPORT_NOBODY);
-    uint64_t took_ms = support_fleet_run_until(fleet, is_known_anew, 2, 5000);
+    uint64_t took_ms = support_fleet_run_until(fleet, is_restart_seen, 2, 5000);
     assert_in_range(took_ms, 1, 1000);
     support_fleet_run(fleet, 20000);
-    assert_false(anybody_doubts(fleet, 2));
+    assert_false(any_suspects(fleet, 2));
     support_fleet_free(fleet);
 }
 
@@ -513,8 +514,8 @@ static void the_same_key_at_a_new_address_is_accepted(void **state)
     support_fleet_kill(fleet, 2);
     fleet->nodes[2].address.port = 4242;
     support_fleet_start(fleet, 2, SUPPORT_NOBODY);
-    uint64_t took_ms = support_fleet_run_until(fleet, support_all_count_all, 0, 5000);
-    say("8 nodes, one restarts at a new address, all count it", took_ms);
+    uint64_t took_ms = support_fleet_run_until(fleet, support_converged, 0, 5000);
+    report("8 nodes, one restarts at a new address, converged", took_ms);
     assert_in_range(took_ms, 1, 2000);
     support_fleet_run(fleet, 16000);
     for (size_t i = 0; i < fleet->count; i++)
@@ -523,17 +524,17 @@ static void the_same_key_at_a_new_address_is_accepted(void **state)
     support_fleet_free(fleet);
 }
 
-static void who_left_stays_away(void **state)
+static void old_alive_claim_does_not_undo_leave(void **state)
 {
     (void)state;
     struct support_fleet *fleet = formed(8, 14);
     struct buffer leave = {0}, old_claim = {0};
     support_fleet_sign_alive(fleet, 2, 1, &old_claim);
     support_fleet_sign_leave(fleet, 2, &leave);
-    support_fleet_hand(fleet, SUPPORT_NOBODY, 2, buffer_view(&leave));
+    support_fleet_inject(fleet, SUPPORT_NOBODY, 2, buffer_view(&leave));
     support_fleet_run(fleet, 1000);
     support_fleet_kill(fleet, 2);
-    support_fleet_hand(fleet, 3, 4, buffer_view(&old_claim));
+    support_fleet_inject(fleet, 3, 4, buffer_view(&old_claim));
     support_fleet_run(fleet, 10000);
     for (size_t i = 0; i < fleet->count; i++)
         if (i != 2)
@@ -544,14 +545,14 @@ static void who_left_stays_away(void **state)
     support_fleet_free(fleet);
 }
 
-static void who_leaves_does_not_take_it_back(void **state)
+static void renewal_after_leave_does_not_undo_it(void **state)
 {
     (void)state;
     struct support_fleet *fleet = formed(8, 15);
     struct buffer leave = {0};
     support_fleet_sign_leave(fleet, 2, &leave);
-    support_fleet_hand(fleet, SUPPORT_NOBODY, 2, buffer_view(&leave));
-    gossip_renew(fleet->nodes[2].gossip); // something about it changed in its last second
+    support_fleet_inject(fleet, SUPPORT_NOBODY, 2, buffer_view(&leave));
+    gossip_renew(fleet->nodes[2].gossip); // the alive record changes just after the leave
     support_fleet_run(fleet, 1500);
     for (size_t i = 0; i < fleet->count; i++)
         assert_int_equal(support_fleet_view(fleet, i, 2)->state, MEMBERS_LEFT);
@@ -559,7 +560,7 @@ static void who_leaves_does_not_take_it_back(void **state)
     support_fleet_free(fleet);
 }
 
-static struct hash trace_of_a_stormy_minute(uint64_t seed)
+static struct hash trace_of_faulty_run(uint64_t seed)
 {
     struct support_fleet *fleet = support_fleet_new(12, seed);
     fleet->loss_permille = 100;
@@ -567,9 +568,9 @@ static struct hash trace_of_a_stormy_minute(uint64_t seed)
         support_fleet_start(fleet, i, i ? 0 : SUPPORT_NOBODY);
     support_fleet_run(fleet, 20000);
     support_fleet_kill(fleet, 3);
-    support_fleet_split(fleet, 5, true);
+    support_fleet_partition(fleet, 5, true);
     support_fleet_run(fleet, 20000);
-    support_fleet_split(fleet, 5, false);
+    support_fleet_partition(fleet, 5, false);
     support_fleet_start(fleet, 3, 7);
     support_fleet_run(fleet, 20000);
     struct hash trace = hasher_finish(&fleet->trace);
@@ -580,14 +581,15 @@ static struct hash trace_of_a_stormy_minute(uint64_t seed)
 static void one_seed_replays_bit_for_bit(void **state)
 {
     (void)state;
-    struct hash first = trace_of_a_stormy_minute(42), again = trace_of_a_stormy_minute(42);
-    struct hash other = trace_of_a_stormy_minute(43);
+    struct hash first = trace_of_faulty_run(42), again = trace_of_faulty_run(42);
+    struct hash other = trace_of_faulty_run(43);
     assert_true(hash_equal(&first, &again));
     assert_false(hash_equal(&first, &other));
 }
 
-// Seed 1120001169: the table came before any word of its inviter, and it took the jobs without asking.
-static void a_newcomer_waits_for_those_it_does_not_know_but_not_for_ever(void **state)
+// Regression (seed 1120001169): the job table arrived before the inviter's alive record, and the new node
+// took over the jobs without asking.
+static void new_node_waits_for_unknown_members_until_timeout(void **state)
 {
     (void)state;
     struct gossip *gossip = gossip_new(&(struct gossip_options){.self = {{1}}, .now_ms = 1000});
@@ -605,34 +607,34 @@ static void a_newcomer_waits_for_those_it_does_not_know_but_not_for_ever(void **
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(twenty_joining_at_once_all_see_twenty),
-        cmocka_unit_test(a_hundred_joining_at_once_all_see_a_hundred),
-        cmocka_unit_test(everybody_hears_of_a_newcomer_without_any_repair),
-        cmocka_unit_test(a_killed_node_is_dead_for_all_after_the_suspicion_time),
-        cmocka_unit_test(a_wrong_suspicion_is_refuted_at_once),
-        cmocka_unit_test(helpers_bridge_a_one_way_cut),
-        cmocka_unit_test(two_nodes_without_datagrams_between_them_live_by_streams),
-        cmocka_unit_test(a_node_without_any_datagrams_lives_by_streams),
-        cmocka_unit_test(a_dead_node_without_datagrams_dies_all_the_same),
-        cmocka_unit_test(five_percent_loss_kills_nobody),
-        cmocka_unit_test(a_sleeper_wakes_and_accuses_nobody),
-        cmocka_unit_test(a_short_sleep_is_no_death),
-        cmocka_unit_test(both_sides_of_a_split_go_on_and_find_each_other),
-        cmocka_unit_test(a_split_heals_by_refutation_alone),
-        cmocka_unit_test(who_missed_a_refutation_gets_it_when_it_repeats_the_accusation),
-        cmocka_unit_test(a_quick_restart_is_heard_at_once_whatever_was_under_way),
-        cmocka_unit_test(the_last_one_left_goes_on_alone),
-        cmocka_unit_test(a_node_that_boots_alone_settles_and_accuses_nobody),
-        cmocka_unit_test(of_two_who_start_one_asks),
-        cmocka_unit_test(who_answers_twice_from_one_place_is_pinged_there_once),
-        cmocka_unit_test(an_ack_from_before_its_death_revives_nobody),
+        cmocka_unit_test(twenty_concurrent_joins_converge),
+        cmocka_unit_test(hundred_concurrent_joins_converge),
+        cmocka_unit_test(join_spreads_without_anti_entropy),
+        cmocka_unit_test(killed_node_is_dead_after_suspicion_timeout),
+        cmocka_unit_test(false_suspicion_is_refuted_quickly),
+        cmocka_unit_test(indirect_probes_survive_one_way_loss),
+        cmocka_unit_test(two_nodes_without_udp_stay_alive_over_streams),
+        cmocka_unit_test(node_without_udp_stays_alive_over_streams),
+        cmocka_unit_test(crash_of_node_without_udp_is_detected),
+        cmocka_unit_test(five_percent_loss_causes_no_deaths),
+        cmocka_unit_test(resumed_node_signs_no_suspicions),
+        cmocka_unit_test(short_suspension_causes_no_death),
+        cmocka_unit_test(partition_is_detected_and_heals),
+        cmocka_unit_test(partition_heals_by_refutation_alone),
+        cmocka_unit_test(stale_suspicion_is_answered_with_the_refutation),
+        cmocka_unit_test(restart_is_seen_quickly_despite_pending_probes),
+        cmocka_unit_test(sole_survivor_detects_all_deaths),
+        cmocka_unit_test(lone_node_settles_without_suspicions),
+        cmocka_unit_test(starting_pairs_ping_in_one_direction_only),
+        cmocka_unit_test(repeated_contact_at_one_address_sends_one_ping),
+        cmocka_unit_test(ack_older_than_death_does_not_revive_member),
         cmocka_unit_test(a_booted_node_settles_when_all_answered),
         cmocka_unit_test(a_restart_within_the_suspicion_time_is_noticed_by_generation),
         cmocka_unit_test(the_same_key_at_a_new_address_is_accepted),
-        cmocka_unit_test(who_left_stays_away),
-        cmocka_unit_test(who_leaves_does_not_take_it_back),
+        cmocka_unit_test(old_alive_claim_does_not_undo_leave),
+        cmocka_unit_test(renewal_after_leave_does_not_undo_it),
         cmocka_unit_test(one_seed_replays_bit_for_bit),
-        cmocka_unit_test(a_newcomer_waits_for_those_it_does_not_know_but_not_for_ever),
+        cmocka_unit_test(new_node_waits_for_unknown_members_until_timeout),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

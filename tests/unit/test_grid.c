@@ -1,4 +1,4 @@
-// test_grid.c - tables and sentences in the width there is.
+// test_grid.c - tests fitting tables and wrapped text to the terminal width.
 #include "node/cli/output/grid.h"
 #include "node/cli/output/wrap.h"
 
@@ -10,7 +10,8 @@
 
 static const char *const HEADINGS[] = {"~JOB", "~WHEN", ">?LATE", "RUN", "REASON"};
 
-// `columns` NULL: a pipe.
+// Asserts that a one-row table prints as `wanted` at a width of `columns`. A NULL `columns` simulates output
+// to a pipe.
 static void expect(const char *columns, const char *const cells[COUNT_OF(HEADINGS)], const char *wanted)
 {
     struct grid grid;
@@ -28,7 +29,7 @@ static void expect(const char *columns, const char *const cells[COUNT_OF(HEADING
     free(text);
 }
 
-static void a_pipe_gets_all_and_a_terminal_what_fits(void **state)
+static void table_is_shortened_only_for_terminals(void **state)
 {
     (void)state;
     static const char *const CELLS[] = {"backup", "after one, two and three", "2s", "41aa",
@@ -51,7 +52,7 @@ static void a_pipe_gets_all_and_a_terminal_what_fits(void **state)
            "  `katydid why backup`\n");
 }
 
-static void a_name_stays_whole_and_a_wide_letter_too(void **state)
+static void names_and_wide_characters_are_not_split(void **state)
 {
     (void)state;
     expect("50", (const char *const[]){"a-name-of-some-length", "日本語日本語日本語", "2s", "41aa", ""},
@@ -60,7 +61,7 @@ static void a_name_stays_whole_and_a_wide_letter_too(void **state)
            "                日本語日本...     2s  41aa\n");
 }
 
-static void a_word_longer_than_a_line_is_broken_and_nothing_harmful_passes(void **state)
+static void long_words_break_and_control_codes_are_escaped(void **state)
 {
     (void)state;
     char *text;
@@ -75,9 +76,9 @@ static void a_word_longer_than_a_line_is_broken_and_nothing_harmful_passes(void 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_pipe_gets_all_and_a_terminal_what_fits),
-        cmocka_unit_test(a_name_stays_whole_and_a_wide_letter_too),
-        cmocka_unit_test(a_word_longer_than_a_line_is_broken_and_nothing_harmful_passes),
+        cmocka_unit_test(table_is_shortened_only_for_terminals),
+        cmocka_unit_test(names_and_wide_characters_are_not_split),
+        cmocka_unit_test(long_words_break_and_control_codes_are_escaped),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,4 +1,4 @@
-// test_heap.c - the heap against a sorted list that is too simple to be wrong.
+// test_heap.c - tests the heap against a simple reference model.
 #include "proto/heap.h"
 
 #include <setjmp.h>
@@ -51,14 +51,14 @@ static void any_sequence_agrees_with_the_model(void **state)
     struct heap heap = {0};
     struct model model = {0};
     for (int round = 0; round < 60000; round++) {
-        uint32_t index = random_below(INDEX_COUNT), what = random_below(4);
-        if (round % 6000 > 4000) // now and then let it run empty
-            what = MAX_OF(what, 2u);
-        if (what < 2) {
+        uint32_t index = random_below(INDEX_COUNT), op = random_below(4);
+        if (round % 6000 > 4000) // periodically let the heap drain
+            op = MAX_OF(op, 2u);
+        if (op < 2) {
             model.present[index] = true;
-            model.due_ms[index] = (int64_t)random_below(50) - 25; // many are equal
+            model.due_ms[index] = (int64_t)random_below(50) - 25; // a small range forces many ties
             heap_set(&heap, index, model.due_ms[index]);
-        } else if (what == 2) {
+        } else if (op == 2) {
             assert_int_equal(heap_remove(&heap, index), model.present[index]);
             model.present[index] = false;
         } else {
@@ -74,7 +74,7 @@ static void any_sequence_agrees_with_the_model(void **state)
     heap_deinit(&heap);
 }
 
-static void equal_due_times_come_by_index(void **state)
+static void ties_are_ordered_by_index(void **state)
 {
     (void)state;
     struct heap heap = {0};
@@ -97,7 +97,7 @@ static void an_entry_is_small(void **state)
     enum { COUNT = 100000 };
     for (uint32_t i = 0; i < COUNT; i++)
         heap_set(&heap, i, (int64_t)random_below(1u << 30));
-    size_t bytes = heap.capacity * sizeof *heap.entries + heap.place_count * sizeof *heap.places;
+    size_t bytes = heap.capacity * sizeof *heap.entries + heap.position_count * sizeof *heap.positions;
     assert_true(bytes <= 64 * COUNT);
     int64_t before_ms = INT64_MIN;
     struct heap_entry first;
@@ -109,7 +109,7 @@ static void an_entry_is_small(void **state)
     heap_deinit(&heap);
 }
 
-static void an_index_never_seen_is_not_there(void **state)
+static void unknown_index_is_absent(void **state)
 {
     (void)state;
     struct heap heap = {0};
@@ -128,9 +128,9 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(any_sequence_agrees_with_the_model),
-        cmocka_unit_test(equal_due_times_come_by_index),
+        cmocka_unit_test(ties_are_ordered_by_index),
         cmocka_unit_test(an_entry_is_small),
-        cmocka_unit_test(an_index_never_seen_is_not_there),
+        cmocka_unit_test(unknown_index_is_absent),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,4 +1,4 @@
-// What one client of HTTP can take from the others, over real sockets.
+// Tests over real sockets that one HTTP client cannot exhaust the server's resources.
 #include <arpa/inet.h>
 #include <errno.h>
 #include <setjmp.h>
@@ -29,7 +29,7 @@ static bool admit(struct http *http, struct http_client *client, const struct ht
     return true;
 }
 
-// The path says how many bytes are wanted.
+// Responds with the number of bytes given in the path.
 static void serve(struct http *http, struct http_client *client, const struct http_request *request)
 {
     size_t size = strtoul(request->path + 1, NULL, 10);
@@ -58,21 +58,21 @@ static int tear_down(void **state)
     return uv_loop_close(&loop) || server.unsent_size;
 }
 
-// A client with little room.
+// Connects a client with small socket buffers.
 static int connect_to(const struct http *http)
 {
     const struct sockaddr_in to = {.sin_family = AF_INET,
                                    .sin_port = htons(http->address.port),
                                    .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
-    int client = sockets[socket_count++] = socket(AF_INET, SOCK_STREAM, 0), room = 16 * 1024;
-    assert_int_equal(setsockopt(client, SOL_SOCKET, SO_RCVBUF, &room, sizeof room), 0);
-    assert_int_equal(setsockopt(client, SOL_SOCKET, SO_SNDBUF, &room, sizeof room), 0);
+    int client = sockets[socket_count++] = socket(AF_INET, SOCK_STREAM, 0), buffer_size = 16 * 1024;
+    assert_int_equal(setsockopt(client, SOL_SOCKET, SO_RCVBUF, &buffer_size, sizeof buffer_size), 0);
+    assert_int_equal(setsockopt(client, SOL_SOCKET, SO_SNDBUF, &buffer_size, sizeof buffer_size), 0);
     assert_int_equal(connect(client, (const struct sockaddr *)&to, sizeof to), 0);
     return client;
 }
 
-// One whose head has been admitted. Of a body that is too large much comes with it.
-static int ask(size_t answer_size, bool has_token, size_t body_size)
+// Sends request headers and waits until they are admitted. For an oversized body, also sends its first part.
+static int send_headers(size_t answer_size, bool has_token, size_t body_size)
 {
     const size_t count = admitted_count;
     int client = connect_to(&server);
@@ -95,7 +95,7 @@ static void send_body(int client, size_t size)
     }
 }
 
-// How much came until the connection ended.
+// Reads until the connection closes, checks the status, and returns the number of bytes.
 static size_t read_answer(int client, const char *status)
 {
     char text[16 * 1024];
@@ -110,69 +110,69 @@ static size_t read_answer(int client, const char *status)
     return size;
 }
 
-static void the_kernel_keeps_little_for_a_stranger_that_does_not_read(void **state)
+static void unauthenticated_client_gets_small_send_buffer(void **state)
 {
     (void)state;
-    (void)ask(256 * 1024, false, 0);
-    assert_true(server.unsent_size); // which is counted, and has an end
+    (void)send_headers(256 * 1024, false, 0);
+    assert_true(server.unsent_size); // the rest is in the server's own bounded buffer
 }
 
-static void strangers_that_do_not_read_cost_nobody_with_the_token_an_answer(void **state)
+static void stalled_anonymous_clients_do_not_evict_trusted_one(void **state)
 {
-    int trusted = ask(LARGE_SIZE, true, 0);
+    int trusted = send_headers(LARGE_SIZE, true, 0);
     (void)state;
     for (size_t i = 0; i < 8; i++)
-        (void)ask(LARGE_SIZE / 4, false, 0);
+        (void)send_headers(LARGE_SIZE / 4, false, 0);
     assert_true(read_answer(trusted, "200") > LARGE_SIZE);
 }
 
-static void who_has_not_read_for_longest_makes_room(void **state)
+static void longest_stalled_client_is_evicted(void **state)
 {
-    int deaf = ask(LARGE_SIZE - 1000, true, 0);
+    int stalled = send_headers(LARGE_SIZE - 1000, true, 0);
     (void)state;
-    (void)ask(LARGE_SIZE - 1000, true, 0);
-    assert_true(read_answer(ask(LARGE_SIZE, true, 0), "200") > LARGE_SIZE);
-    assert_true(read_answer(deaf, "200") < LARGE_SIZE - 1000);
+    (void)send_headers(LARGE_SIZE - 1000, true, 0);
+    assert_true(read_answer(send_headers(LARGE_SIZE, true, 0), "200") > LARGE_SIZE);
+    assert_true(read_answer(stalled, "200") < LARGE_SIZE - 1000);
 }
 
-static void who_is_refused_amid_its_body_hears_why(void **state)
+static void client_rejected_during_upload_gets_the_error(void **state)
 {
-    int client = ask(0, true, HTTP_BODY_SIZE_MAX + 1);
+    int client = send_headers(0, true, HTTP_BODY_SIZE_MAX + 1);
     (void)state;
     send_body(client, HTTP_BODY_SIZE_MAX + 1);
     (void)read_answer(client, "413");
 }
 
-static void bodies_have_so_much_room_together(void **state)
+static void total_body_size_is_limited(void **state)
 {
     (void)state;
     for (size_t i = 0; i < HTTP_BODIES_SIZE_MAX / HTTP_BODY_SIZE_MAX; i++)
-        (void)ask(0, true, HTTP_BODY_SIZE_MAX);
-    int late = ask(0, true, 1);
+        (void)send_headers(0, true, HTTP_BODY_SIZE_MAX);
+    int late = send_headers(0, true, 1);
     send_body(late, 1);
     (void)read_answer(late, "429");
-    (void)read_answer(ask(0, true, 0), "200");
+    (void)read_answer(send_headers(0, true, 0), "200");
     send_body(sockets[0], HTTP_BODY_SIZE_MAX);
     (void)read_answer(sockets[0], "200");
-    late = ask(0, true, 1);
+    late = send_headers(0, true, 1);
     send_body(late, 1);
     (void)read_answer(late, "200");
 }
 
-static void heads_that_do_not_end_have_so_much_room_together(void **state)
+static void total_header_size_is_limited(void **state)
 {
-    int trusted = ask(0, true, 1);
+    int trusted = send_headers(0, true, 1);
     (void)state;
     while (socket_count < SOCKET_COUNT_MAX)
         dprintf(connect_to(&server), "GET /%0*d", HTTP_HEAD_SIZE_MAX - 1, 0);
     (void)close(sockets[--socket_count]);
-    (void)read_answer(ask(0, true, 0), "200");
+    (void)read_answer(send_headers(0, true, 0), "200");
     assert_true(server.client_count < SOCKET_COUNT_MAX - 20);
     send_body(trusted, 1);
     (void)read_answer(trusted, "200");
 }
 
-static void a_flood_of_connections_pushes_nobody_out_before_it_was_heard(void **state)
+static void connection_flood_does_not_evict_unread_request(void **state)
 {
     int client = connect_to(&server);
     (void)state;
@@ -183,7 +183,7 @@ static void a_flood_of_connections_pushes_nobody_out_before_it_was_heard(void **
     (void)read_answer(client, "200");
 }
 
-// Sends `requests` in pieces of `piece_size` bytes and returns all that the server sends until it closes.
+// Sends `requests` in pieces of `piece_size` bytes and returns everything received until the server closes.
 static const char *exchange(const char *requests, size_t piece_size)
 {
     static char text[8 * 1024];
@@ -228,7 +228,7 @@ static void an_upgrade_request_is_answered_and_the_connection_is_kept(void **sta
     }
 }
 
-// Only what both llhttp 8.1 and 9 reject.
+// Lists only requests that both llhttp 8.1 and 9 reject.
 static void a_malformed_request_gets_one_400_response(void **state)
 {
     static const char *const requests[] = {
@@ -251,8 +251,8 @@ static void a_malformed_request_gets_one_400_response(void **state)
     }
 }
 
-// The agent's end is kept open, and says nothing.
-static int connect_to_silence(void *count)
+// Connects to a fake agent that never replies.
+static int connect_to_mute_agent(void *count)
 {
     int ends[2];
     assert_int_equal(socketpair(AF_UNIX, SOCK_STREAM, 0, ends), 0);
@@ -261,17 +261,17 @@ static int connect_to_silence(void *count)
     return ends[0];
 }
 
-static void who_asks_and_hangs_up_gets_no_more_work_out_of_the_agent(void **state)
+static void abandoned_queries_keep_their_slots(void **state)
 {
-    static struct site site; // until the loop has closed it
-    size_t asked_count = 0;
+    static struct site site; // static, because the loop closes it after the test returns
+    size_t query_count = 0;
     const uint64_t begun_ms = uv_now(&loop);
     struct address address;
     (void)state;
-    site.gateway = (struct gateway){.connect = connect_to_silence, .context = &asked_count};
+    site.gateway = (struct gateway){.connect = connect_to_mute_agent, .context = &query_count};
     gate_make_token(site.gate.token);
     assert_true(gate_parse_address("0", &address) && site_open(&site, &loop, &address) == 0);
-    for (int i = 0; i < 3 * GATEWAY_ASKED_COUNT_MAX; i++) {
+    for (int i = 0; i < 3 * GATEWAY_ACTIVE_COUNT_MAX; i++) {
         int client = connect_to(&site.http);
         dprintf(client,
                 "GET /v1/runs?limit=%d HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer %s\r\n\r\n", i,
@@ -283,11 +283,11 @@ static void who_asks_and_hangs_up_gets_no_more_work_out_of_the_agent(void **stat
         }
     }
     site_close(&site);
-    assert_in_range(asked_count, 1,
-                    GATEWAY_ASKED_COUNT_MAX * (1 + (uv_now(&loop) - begun_ms) / GATEWAY_ABANDONED_MS));
+    assert_in_range(query_count, 1,
+                    GATEWAY_ACTIVE_COUNT_MAX * (1 + (uv_now(&loop) - begun_ms) / GATEWAY_ABANDONED_MS));
 }
 
-static void of_an_agent_that_tells_on_and_on_no_more_is_kept_than_a_fleet_has(void **state)
+static void metrics_replies_are_capped_at_fleet_size(void **state)
 {
     const struct control_reply reply = {.kind = CONTROL_REPLY_METER,
                                         .is.meter = {.node = "a", .version = ""}};
@@ -308,17 +308,17 @@ static void of_an_agent_that_tells_on_and_on_no_more_is_kept_than_a_fleet_has(vo
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST(the_kernel_keeps_little_for_a_stranger_that_does_not_read),
-        TEST(strangers_that_do_not_read_cost_nobody_with_the_token_an_answer),
-        TEST(who_has_not_read_for_longest_makes_room),
-        TEST(who_is_refused_amid_its_body_hears_why),
-        TEST(bodies_have_so_much_room_together),
-        TEST(heads_that_do_not_end_have_so_much_room_together),
-        TEST(a_flood_of_connections_pushes_nobody_out_before_it_was_heard),
+        TEST(unauthenticated_client_gets_small_send_buffer),
+        TEST(stalled_anonymous_clients_do_not_evict_trusted_one),
+        TEST(longest_stalled_client_is_evicted),
+        TEST(client_rejected_during_upload_gets_the_error),
+        TEST(total_body_size_is_limited),
+        TEST(total_header_size_is_limited),
+        TEST(connection_flood_does_not_evict_unread_request),
         TEST(an_upgrade_request_is_answered_and_the_connection_is_kept),
         TEST(a_malformed_request_gets_one_400_response),
-        TEST(who_asks_and_hangs_up_gets_no_more_work_out_of_the_agent),
-        cmocka_unit_test(of_an_agent_that_tells_on_and_on_no_more_is_kept_than_a_fleet_has),
+        TEST(abandoned_queries_keep_their_slots),
+        cmocka_unit_test(metrics_replies_are_capped_at_fleet_size),
     };
     signal(SIGPIPE, SIG_IGN);
     return cmocka_run_group_tests(tests, NULL, NULL);

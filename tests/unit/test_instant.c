@@ -1,4 +1,4 @@
-// test_instant.c - instants as people write them, in a zone or with an offset, and back.
+// test_instant.c - tests parsing and printing of timestamps, in a time zone or with a UTC offset.
 #include "node/core/calendar/instant.h"
 #include "node/core/calendar/trigger_error.h"
 #include "node/core/calendar/zone.h"
@@ -43,7 +43,7 @@ static void all_forms_of_one_instant_are_equal(void **state)
     zone_free(berlin);
 }
 
-static void a_local_time_in_a_gap_means_right_after_the_jump(void **state)
+static void local_time_in_dst_gap_resolves_to_end_of_gap(void **state)
 {
     (void)state;
     struct zone *berlin = support_zone("Europe/Berlin");
@@ -54,7 +54,7 @@ static void a_local_time_in_a_gap_means_right_after_the_jump(void **state)
     zone_free(berlin);
 }
 
-static void a_local_time_shown_twice_means_the_first_and_tells_the_second(void **state)
+static void ambiguous_local_time_resolves_to_first_and_reports_second(void **state)
 {
     (void)state;
     struct zone *berlin = support_zone("Europe/Berlin");
@@ -72,34 +72,34 @@ struct refusal {
     const char *says;
 };
 
-static void mistakes_are_pointed_at(void **state)
+static void parse_errors_report_the_column(void **state)
 {
     (void)state;
     static const struct refusal refusals[] = {
-        {"", 1, "a digit belongs here"},
+        {"", 1, "expected a digit"},
         {"tomorrow", 1, "write 2027-03-28T01:30"},
-        {"27-03-28T01:30", 3, "a digit belongs here"},
-        {"2027/03/28T01:30", 5, "'-' belongs here"},
-        {"1969-12-31T23:59Z", 1, "allowed are 1970-2490"},
+        {"27-03-28T01:30", 3, "expected a digit"},
+        {"2027/03/28T01:30", 5, "expected '-'"},
+        {"1969-12-31T23:59Z", 1, "expected 1970-2490"},
         {"9999-12-31T23:59Z", 1, "9999 is out of range"},
-        {"2027-13-01T00:00", 6, "13 is out of range; allowed are 01-12"},
+        {"2027-13-01T00:00", 6, "13 is out of range; expected 01-12"},
         {"2027-00-01T00:00", 6, "00 is out of range"},
-        {"2027-02-29T00:00", 9, "29 is out of range; allowed are 01-28"},
-        {"2027-03-28", 11, "a time of day belongs here"},
-        {"2027-03-28X01:30", 11, "a time of day belongs here"},
-        {"2027-03-28T24:00", 12, "24 is out of range; allowed are 00-23"},
-        {"2027-03-28T1:30", 13, "a digit belongs here"},
+        {"2027-02-29T00:00", 9, "29 is out of range; expected 01-28"},
+        {"2027-03-28", 11, "expected a time of day"},
+        {"2027-03-28X01:30", 11, "expected a time of day"},
+        {"2027-03-28T24:00", 12, "24 is out of range; expected 00-23"},
+        {"2027-03-28T1:30", 13, "expected a digit"},
         {"2027-03-28T01:60", 15, "60 is out of range"},
         {"2027-03-28T01:30:60Z", 18, "leap second"},
         {"2027-03-28T01:30:61Z", 18, "61 is out of range"},
         {"2027-03-28T01:30:00.Z", 21, "1 to 3 digits"},
-        {"2027-03-28T01:30:00.1234Z", 25, "milliseconds are the finest"},
-        {"2027-03-28T01:30:00,5Z", 20, "does not belong here"},
-        {"2027-03-28T01:30 ", 17, "does not belong here"},
-        {"2027-03-28T01:30ZZ", 18, "the text should end here"},
+        {"2027-03-28T01:30:00.1234Z", 25, "after the decimal point"},
+        {"2027-03-28T01:30:00,5Z", 20, "unexpected character"},
+        {"2027-03-28T01:30 ", 17, "unexpected character"},
+        {"2027-03-28T01:30ZZ", 18, "unexpected text at the end"},
         {"2027-03-28T01:30+24:00", 18, "24 is out of range"},
-        {"2027-03-28T01:30+0100", 20, "':' belongs here"},
-        {"2027-03-28T01:30+01", 20, "':' belongs here"},
+        {"2027-03-28T01:30+0100", 20, "expected ':'"},
+        {"2027-03-28T01:30+01", 20, "expected ':'"},
         {"1970-01-01T00:30+01:00", 1, "outside the years"},
         {"2490-01-02T00:01Z", 1, "outside the years 1970-2490"},
         {"2489-12-31T23:59Z", 0, NULL},
@@ -109,7 +109,7 @@ static void mistakes_are_pointed_at(void **state)
         struct trigger_error error;
         bool accepted = instant_parse(refusals[i].text, zone_utc(), &instant, &error);
         if (accepted != !refusals[i].says)
-            fail_msg("'%s' is accepted or refused wrongly", refusals[i].text);
+            fail_msg("wrong accept/reject decision for '%s'", refusals[i].text);
         if (!accepted && (error.column != refusals[i].column || !strstr(error.text, refusals[i].says)))
             fail_msg("'%s': column %zu: %s", refusals[i].text, error.column, error.text);
     }
@@ -147,9 +147,9 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(all_forms_of_one_instant_are_equal),
-        cmocka_unit_test(a_local_time_in_a_gap_means_right_after_the_jump),
-        cmocka_unit_test(a_local_time_shown_twice_means_the_first_and_tells_the_second),
-        cmocka_unit_test(mistakes_are_pointed_at),
+        cmocka_unit_test(local_time_in_dst_gap_resolves_to_end_of_gap),
+        cmocka_unit_test(ambiguous_local_time_resolves_to_first_and_reports_second),
+        cmocka_unit_test(parse_errors_report_the_column),
         cmocka_unit_test(instants_are_printed_with_milliseconds),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,4 +1,4 @@
-// test_introducer.c - many that start at one moment, knowing each other from before.
+// test_introducer.c - bootstrap through introducers when many nodes start at the same time.
 #include "tests/unit/support_gossip.h"
 
 #include "gossip/introducer.h"
@@ -30,7 +30,7 @@ static size_t packets(const struct support_fleet *fleet)
     return count;
 }
 
-static void power_returns(struct support_fleet *fleet, size_t first)
+static void restart_all(struct support_fleet *fleet, size_t first)
 {
     for (size_t i = 0; i < fleet->count; i++)
         support_fleet_kill(fleet, i);
@@ -39,13 +39,13 @@ static void power_returns(struct support_fleet *fleet, size_t first)
         support_fleet_start(fleet, i, SUPPORT_NOBODY);
 }
 
-static void many_that_start_at_once_do_not_all_ask_all(void **state)
+static void mass_restart_avoids_all_to_all_pings(void **state)
 {
     (void)state;
     struct support_fleet *fleet = formed(MANY, 3);
-    power_returns(fleet, 0);
+    restart_all(fleet, 0);
     size_t before = packets(fleet);
-    uint64_t took_ms = support_fleet_run_until(fleet, support_all_count_all, 0, 5000);
+    uint64_t took_ms = support_fleet_run_until(fleet, support_converged, 0, 5000);
     size_t sent = packets(fleet) - before;
     printf("    %d start at once: %llu ms, %zu packets\n", MANY, (unsigned long long)took_ms, sent);
     assert_in_range(took_ms, 1, 3000);
@@ -53,12 +53,12 @@ static void many_that_start_at_once_do_not_all_ask_all(void **state)
     support_fleet_free(fleet);
 }
 
-// Whoever has the lowest ids: they are found by killing the introducers of one that looks.
-static void introducers_that_stay_away_are_passed_over(void **state)
+// The introducers are the nodes with the lowest ids, so those are killed.
+static void dead_introducers_are_skipped(void **state)
 {
     (void)state;
     struct support_fleet *fleet = formed(MANY, 4);
-    power_returns(fleet, 0);
+    restart_all(fleet, 0);
     for (size_t i = 0; i < fleet->count; i++) {
         size_t lower = 0;
         for (size_t k = 0; k < fleet->count; k++)
@@ -66,26 +66,26 @@ static void introducers_that_stay_away_are_passed_over(void **state)
         if (lower <= INTRODUCER_COUNT)
             support_fleet_kill(fleet, i);
     }
-    uint64_t took_ms = support_fleet_run_until(fleet, support_all_count_all, 0, 15000);
-    printf("    without any of them: %llu ms\n", (unsigned long long)took_ms);
+    uint64_t took_ms = support_fleet_run_until(fleet, support_converged, 0, 15000);
+    printf("    without introducers: %llu ms\n", (unsigned long long)took_ms);
     assert_in_range(took_ms, 1, 15000);
     support_fleet_free(fleet);
 }
 
-static void who_starts_alone_is_known_to_all_at_once(void **state)
+static void single_restart_converges_quickly(void **state)
 {
     (void)state;
     struct support_fleet *fleet = formed(MANY, 5);
     support_fleet_kill(fleet, 7);
     support_fleet_run(fleet, 500);
     support_fleet_start(fleet, 7, SUPPORT_NOBODY);
-    uint64_t took_ms = support_fleet_run_until(fleet, support_all_count_all, 0, 5000);
-    printf("    one of them alone: %llu ms\n", (unsigned long long)took_ms);
+    uint64_t took_ms = support_fleet_run_until(fleet, support_converged, 0, 5000);
+    printf("    single restart: %llu ms\n", (unsigned long long)took_ms);
     assert_in_range(took_ms, 1, 2000);
     support_fleet_free(fleet);
 }
 
-static void who_died_of_silence_is_asked_when_a_list_names_it(void **state)
+static void dead_member_is_probed_when_a_peer_lists_it(void **state)
 {
     (void)state;
     struct support_fleet *fleet = formed(MANY, 6);
@@ -96,13 +96,13 @@ static void who_died_of_silence_is_asked_when_a_list_names_it(void **state)
                                          .is_repair = true,
                                          .vouched_ms = GOSSIP_NOT_VOUCHED};
     members_move(&fleet->nodes[0].gossip->members, late, MEMBERS_DEAD, fleet->now_ms);
-    assert_true(gossip_holds(fleet->nodes[0].gossip, &listed));
-    support_fleet_settle(fleet, 0);
+    assert_true(gossip_has_record(fleet->nodes[0].gossip, &listed));
+    support_fleet_flush(fleet, 0);
     assert_in_range(support_fleet_run_until(fleet, support_all_count, 7, 5000), 0, 100);
     support_fleet_free(fleet);
 }
 
-static void newcomers_that_start_at_once_stay_with_their_inviter(void **state)
+static void new_nodes_bootstrap_through_their_inviter(void **state)
 {
     (void)state;
     struct support_fleet *fleet = support_fleet_new(MANY, 7);
@@ -110,7 +110,7 @@ static void newcomers_that_start_at_once_stay_with_their_inviter(void **state)
         support_fleet_start(fleet, i, i ? 0 : SUPPORT_NOBODY);
         gossip_set_admitted(fleet->nodes[i].gossip, MANY);
     }
-    uint64_t took_ms = support_fleet_run_until(fleet, support_all_count_all, 0, 5000);
+    uint64_t took_ms = support_fleet_run_until(fleet, support_converged, 0, 5000);
     printf("    %d for the first time: %llu ms, %zu packets\n", MANY, (unsigned long long)took_ms,
            packets(fleet));
     assert_in_range(took_ms, 1, 1500);
@@ -121,11 +121,11 @@ static void newcomers_that_start_at_once_stay_with_their_inviter(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(many_that_start_at_once_do_not_all_ask_all),
-        cmocka_unit_test(introducers_that_stay_away_are_passed_over),
-        cmocka_unit_test(who_starts_alone_is_known_to_all_at_once),
-        cmocka_unit_test(who_died_of_silence_is_asked_when_a_list_names_it),
-        cmocka_unit_test(newcomers_that_start_at_once_stay_with_their_inviter),
+        cmocka_unit_test(mass_restart_avoids_all_to_all_pings),
+        cmocka_unit_test(dead_introducers_are_skipped),
+        cmocka_unit_test(single_restart_converges_quickly),
+        cmocka_unit_test(dead_member_is_probed_when_a_peer_lists_it),
+        cmocka_unit_test(new_nodes_bootstrap_through_their_inviter),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

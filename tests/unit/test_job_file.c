@@ -1,4 +1,4 @@
-// test_job_file.c - job files: what they may say, and one clear line for everything they may not.
+// test_job_file.c - tests job file parsing: valid input, and a one-line error for each kind of invalid input.
 #include "node/cli/job/job_change.h"
 #include "node/cli/job/job_set.h"
 #include "node/cli/job/job_yaml.h"
@@ -24,12 +24,13 @@ static void read_text(const char *text, struct job_set *set)
         fail_msg("%zu:%zu: %s", error.place.line, error.place.column, error.text);
 }
 
-// The text without its ^ is refused where the ^ stood, with words that contain `part`.
-static void refused(const char *marked, const char *part)
+// Asserts that `marked`, with its ^ removed, is rejected at the position of the ^ with an error containing
+// `part`.
+static void rejected(const char *marked, const char *part)
 {
     struct job_set set = {0};
     struct job_file_error error = {.text = ""};
-    struct job_file_place place = {0};
+    struct job_file_position place = {0};
     char *text = strdup(marked), *mark = strchr(text, '^');
     for (const char *c = text; mark && c <= mark; c++) {
         bool is_start = c == text || c[-1] == '\n';
@@ -38,11 +39,11 @@ static void refused(const char *marked, const char *part)
     }
     if (mark)
         memmove(mark, mark + 1, strlen(mark));
-    bool is_taken = job_set_add(&set, bytes_of_text(text), &CONTEXT, &error);
+    bool is_accepted = job_set_add(&set, bytes_of_text(text), &CONTEXT, &error);
     job_set_deinit(&set);
     free(text);
-    if (is_taken)
-        fail_msg("taken: %.300s", marked);
+    if (is_accepted)
+        fail_msg("unexpectedly accepted: %.300s", marked);
     if (error.place.line != place.line || error.place.column != place.column || !strstr(error.text, part))
         fail_msg("%zu:%zu: %s\nwanted ... %s ... in: %.300s", error.place.line, error.place.column,
                  error.text, part, marked);
@@ -85,7 +86,7 @@ static void the_example_of_the_manual_is_read(void **state)
     assert_string_equal(labels_find(&uplink->where, "role"), "gateway");
     assert_string_equal(uplink->shell, "ping -c3 192.0.2.1 || reset");
     assert_string_equal(cutover->namespace_name, "lab");
-    assert_int_equal(cutover->triggers[0].instants_ms[0], 1806193800000); // 00:30 UTC, before the clock jumps
+    assert_int_equal(cutover->triggers[0].instants_ms[0], 1806193800000); // 00:30 UTC, before the DST change
     assert_int_equal(cutover->triggers[0].expires_ms, 15 * 60 * 1000);
     assert_int_equal(cutover->retry_times, 5);
     assert_int_equal(cutover->retry_growth_milli, 2000);
@@ -119,7 +120,7 @@ static struct parts parts_of(const char *text, const char *printed)
 #define SPREAD(keys)  LINE_3("{every: 5m, run: [x], " keys "}")
 #define CLASHES(keys) LINE_3("^{every: 5m, run: [x], " keys "}")
 
-static void parts_are_read_and_printed_alike(void **state)
+static void fan_out_options_round_trip(void **state)
 {
     (void)state;
     struct parts parts = parts_of(SPREAD("spread: 3, retry: 1, retry_on: other"), "spread: 3\n");
@@ -136,34 +137,34 @@ static void parts_are_read_and_printed_alike(void **state)
                 parts.failed_percent == 10);
 }
 
-static void parts_that_make_no_sense_are_refused(void **state)
+static void invalid_fan_out_options_are_rejected(void **state)
 {
     (void)state;
-    refused(SPREAD("spread: ^0"), "1 to 256");
-    refused(SPREAD("spread: ^1000"), "1 to 256");
-    refused(SPREAD("spread: ^shards 4294967298"), "1 to 256");
-    refused(SPREAD("spread: ^shards"), "shards N");
-    refused(SPREAD("spread: ^[2]"), "a number of nodes");
-    refused(SPREAD("rolling: ^0"), "a batch is");
-    refused(SPREAD("rolling: {batch: ^150%}"), "a batch is");
-    refused(SPREAD("rolling: {canary: ^-1}"), "from 0 to 256");
-    refused(SPREAD("rolling: {wait: ^1d}"), "23h");
-    refused(SPREAD("rolling: {max_failures: ^2}"), "0% to 100%");
-    refused(SPREAD("rolling: {^canery: 2}"), "canary");
-    refused(SPREAD("spread: 2, rolling: ^1"), "leave out `spread`");
-    refused(SPREAD("spread: one, rolling: ^1"), "leave out `spread`");
-    refused(CLASHES("spread: 2, node: nas"), "names one node");
-    refused(CLASHES("rolling: 2, node: nas"), "names one node");
-    refused(CLASHES("rolling: 2, boot: true"), "come after one");
-    refused(CLASHES("spread: shards 2, member: dead"), "come after one");
-    refused(CLASHES("spread: all, rolling: 2, zone: local"), "name a zone");
-    refused(CLASHES("retry_on: other"), "add `retry`");
-    refused(CLASHES("retry_on: other, retry: 1, spread: all"), "its own node");
-    refused(CLASHES("retry_on: other, retry: 1, rolling: 1"), "its own node");
-    refused(CLASHES("retry_on: other, retry: 1, node: nas"), "its own node");
+    rejected(SPREAD("spread: ^0"), "1 to 256");
+    rejected(SPREAD("spread: ^1000"), "1 to 256");
+    rejected(SPREAD("spread: ^shards 4294967298"), "1 to 256");
+    rejected(SPREAD("spread: ^shards"), "shards N");
+    rejected(SPREAD("spread: ^[2]"), "a number of nodes");
+    rejected(SPREAD("rolling: ^0"), "a batch is");
+    rejected(SPREAD("rolling: {batch: ^150%}"), "a batch is");
+    rejected(SPREAD("rolling: {canary: ^-1}"), "from 0 to 256");
+    rejected(SPREAD("rolling: {wait: ^1d}"), "23h");
+    rejected(SPREAD("rolling: {max_failures: ^2}"), "0% to 100%");
+    rejected(SPREAD("rolling: {^canery: 2}"), "canary");
+    rejected(SPREAD("spread: 2, rolling: ^1"), "leave out `spread`");
+    rejected(SPREAD("spread: one, rolling: ^1"), "leave out `spread`");
+    rejected(CLASHES("spread: 2, node: nas"), "names one node");
+    rejected(CLASHES("rolling: 2, node: nas"), "names one node");
+    rejected(CLASHES("rolling: 2, boot: true"), "depend on that");
+    rejected(CLASHES("spread: shards 2, member: dead"), "depend on that");
+    rejected(CLASHES("spread: all, rolling: 2, zone: local"), "name a zone");
+    rejected(CLASHES("retry_on: other"), "add `retry`");
+    rejected(CLASHES("retry_on: other, retry: 1, spread: all"), "tie a run to its node");
+    rejected(CLASHES("retry_on: other, retry: 1, rolling: 1"), "tie a run to its node");
+    rejected(CLASHES("retry_on: other, retry: 1, node: nas"), "tie a run to its node");
 }
 
-static void every_scalar_is_a_text(void **state)
+static void every_scalar_is_a_string(void **state)
 {
     (void)state;
     struct job_set set;
@@ -181,79 +182,80 @@ static void every_scalar_is_a_text(void **state)
 static void unknown_and_later_keys_are_refused_with_a_hint(void **state)
 {
     (void)state;
-    refused(LINE_3("{^evry: 5m, run: [x]}"), "did you mean `every`?");
-    refused(LINE_3("{every: 5m, run: [x], ^timeout: 5m}"), "no key `timeout`; did you mean `time_limit`?");
-    refused(LINE_3("{event: usb, run: [x], ^queue: fifo}"), "does not know `queue`");
-    refused(LINE_3("{after: {^joob: b}, run: [x]}"), "did you mean `job`?");
-    refused(LINE_3("{every: 5m, run: [x], retry: {times: 3, ^dely: 1m}}"), "did you mean `delay`?");
-    refused("katydid: 1\n^job: {}\n", "did you mean `jobs`?");
-    refused("katydid: 1\ndefaults: {^run: [x]}\njobs: {}\n", "does not know `run`");
+    rejected(LINE_3("{^evry: 5m, run: [x]}"), "did you mean `every`?");
+    rejected(LINE_3("{every: 5m, run: [x], ^timeout: 5m}"),
+             "unknown key `timeout`; did you mean `time_limit`?");
+    rejected(LINE_3("{event: usb, run: [x], ^queue: fifo}"), "unknown key `queue`");
+    rejected(LINE_3("{after: {^joob: b}, run: [x]}"), "did you mean `job`?");
+    rejected(LINE_3("{every: 5m, run: [x], retry: {times: 3, ^dely: 1m}}"), "did you mean `delay`?");
+    rejected("katydid: 1\n^job: {}\n", "did you mean `jobs`?");
+    rejected("katydid: 1\ndefaults: {^run: [x]}\njobs: {}\n", "unknown key `run`");
 }
 
-static void triggers_that_wait_for_something_are_checked(void **state)
+static void event_triggers_are_validated(void **state)
 {
     (void)state;
-    refused(LINE_3("{event: ^a b, run: [x]}"), "a name like deploy");
-    refused(LINE_3("{event: ^a/b/c, run: [x]}"), "a name like deploy");
-    refused(LINE_3("{event: ^{from: any}, run: [x]}"), "`name` is missing");
-    refused(LINE_3("{event: {name: a, from: ^noddes}, run: [x]}"), "operators|nodes|any");
-    refused(LINE_3("{after: ^{outcome: ok}, run: [x]}"), "exactly one of `job` and `jobs`");
-    refused(LINE_3("{after: {jobs: [a, ^a]}, run: [x]}"), "is listed twice");
-    refused(LINE_3("{after: ^{jobs: [a, \"b*\"]}, run: [x]}"), "to wait for all, name each job");
-    refused(LINE_3("{after: {job: a, outcome: ^failed}, run: [x]}"), "not-ok");
-    refused(LINE_3("{boot: ^yes, spread: all, run: [x]}"), "`true` or {delay: 30s}");
-    refused(LINE_3("^{boot: true, run: [x]}"), "needs `spread: all` or `node`");
-    refused(LINE_3("{member: ^died, run: [x]}"), "join|leave|dead");
-    refused(LINE_3("{member: {on: ^[]}, run: [x]}"), "the list is empty");
-    refused(LINE_3("{file: ^srv, node: a, run: [x]}"), "an absolute path");
-    refused(LINE_3("{file: {path: /srv, match: ^a/b}, node: a, run: [x]}"), "without /");
-    refused(LINE_3("^{every: 5m, stdin: event, run: [x]}"), "goes with an event trigger");
-    refused(LINE_3("{every: {period: 5m, from: end, anchor: ^2027-01-01T00:00Z}, run: [x]}"), "choose one");
+    rejected(LINE_3("{event: ^a b, run: [x]}"), "a name like deploy");
+    rejected(LINE_3("{event: ^a/b/c, run: [x]}"), "a name like deploy");
+    rejected(LINE_3("{event: ^{from: any}, run: [x]}"), "`name` is missing");
+    rejected(LINE_3("{event: {name: a, from: ^noddes}, run: [x]}"), "operators|nodes|any");
+    rejected(LINE_3("{after: ^{outcome: ok}, run: [x]}"), "exactly one of `job` and `jobs`");
+    rejected(LINE_3("{after: {jobs: [a, ^a]}, run: [x]}"), "is listed twice");
+    rejected(LINE_3("{after: ^{jobs: [a, \"b*\"]}, run: [x]}"), "to wait for all, name each job");
+    rejected(LINE_3("{after: {job: a, outcome: ^failed}, run: [x]}"), "not-ok");
+    rejected(LINE_3("{boot: ^yes, spread: all, run: [x]}"), "`true` or {delay: 30s}");
+    rejected(LINE_3("^{boot: true, run: [x]}"), "needs `spread: all` or `node`");
+    rejected(LINE_3("{member: ^died, run: [x]}"), "join|leave|dead");
+    rejected(LINE_3("{member: {on: ^[]}, run: [x]}"), "the list is empty");
+    rejected(LINE_3("{file: ^srv, node: a, run: [x]}"), "an absolute path");
+    rejected(LINE_3("{file: {path: /srv, match: ^a/b}, node: a, run: [x]}"), "without /");
+    rejected(LINE_3("^{every: 5m, stdin: event, run: [x]}"), "requires an event trigger");
+    rejected(LINE_3("{every: {period: 5m, from: end, anchor: ^2027-01-01T00:00Z}, run: [x]}"), "choose one");
 }
 
-static void what_bends_due_times_is_checked(void **state)
+static void schedule_modifiers_are_validated(void **state)
 {
     (void)state;
-    refused(LINE_3("{every: 5m, jitter: ^25h, run: [x]}"), "at most 1d");
-    refused(LINE_3("{every: 5m, count: ^0, run: [x]}"), "a whole number from 1");
-    refused(LINE_3("{every: 5m, not_before: 2027-01-02T00:00, not_after: ^2027-01-01T00:00, run: [x]}"),
-            "before `not_before`");
-    refused(LINE_3("{every: 5m, blackout: ^soon, run: [x]}"), "TIME until TIME");
-    refused(LINE_3("{every: 5m, blackout: ^{cron: \"0 8 * * *\"}, run: [x]}"), "{cron: EXPR, for: DUR}");
-    refused(LINE_3("{every: 5m, blackout: 2027-01-02T00:00 until ^2027-01-01T00:00, run: [x]}"),
-            "after the start");
-    refused(LINE_3("{every: 5m, catch_up: {run: last, spread: ^soon}, run: [x]}"), "`soon`");
+    rejected(LINE_3("{every: 5m, jitter: ^25h, run: [x]}"), "at most 1d");
+    rejected(LINE_3("{every: 5m, count: ^0, run: [x]}"), "a whole number from 1");
+    rejected(LINE_3("{every: 5m, not_before: 2027-01-02T00:00, not_after: ^2027-01-01T00:00, run: [x]}"),
+             "before `not_before`");
+    rejected(LINE_3("{every: 5m, blackout: ^soon, run: [x]}"), "TIME until TIME");
+    rejected(LINE_3("{every: 5m, blackout: ^{cron: \"0 8 * * *\"}, run: [x]}"), "{cron: EXPR, for: DUR}");
+    rejected(LINE_3("{every: 5m, blackout: 2027-01-02T00:00 until ^2027-01-01T00:00, run: [x]}"),
+             "after the start");
+    rejected(LINE_3("{every: 5m, catch_up: {run: last, spread: ^soon}, run: [x]}"), "`soon`");
 }
 
 static void a_star_without_quotes_is_explained(void **state)
 {
     (void)state;
-    refused(LINE_3("{cron: ^*/5 * * * *, run: [x]}"), "needs quotes");
-    refused(LINE_3("{cron: ^* * * * *, run: [x]}"), "needs quotes");
-    refused(HEAD "  a:\n    cron: ^*/5 * * * *\n    run: [x]\n", "needs quotes");
-    refused(HEAD "  a:\n    cron: ^*hourly\n    run: [x]\n", "needs quotes");
-    refused(HEAD "  a:\n    cron: ^@daily\n    run: [x]\n", "begins with @ needs quotes");
-    refused(HEAD "  a:\n^\tcron: x\n", "not with tabs");
+    rejected(LINE_3("{cron: ^*/5 * * * *, run: [x]}"), "needs quotes");
+    rejected(LINE_3("{cron: ^* * * * *, run: [x]}"), "needs quotes");
+    rejected(HEAD "  a:\n    cron: ^*/5 * * * *\n    run: [x]\n", "needs quotes");
+    rejected(HEAD "  a:\n    cron: ^*hourly\n    run: [x]\n", "needs quotes");
+    rejected(HEAD "  a:\n    cron: ^@daily\n    run: [x]\n", "begins with @ needs quotes");
+    rejected(HEAD "  a:\n^\tcron: x\n", "not with tabs");
 }
 
 static void wrong_triggers_point_at_the_column(void **state)
 {
     (void)state;
-    refused(LINE_3("{cron: \"0 ^25 * * *\", run: [x]}"), "");
-    refused(LINE_3("{cron: \"0 0 ^30 2 *\", run: [x]}"), "never fire");
-    refused(LINE_3("{cron: \"^\", run: [x]}"), "missing");
-    refused(LINE_3("{every: ^0s, run: [x]}"), "`0s`: no time at all; write a duration like 90s or 5m");
-    refused(LINE_3("{every: ^10ms, run: [x]}"), "");
-    refused(LINE_3("{every: ^99999999999999999999d, run: [x]}"), "");
-    refused(LINE_3("{every: 5^ moons, run: [x]}"), "");
-    refused(LINE_3("{at: \"2027-^13-01T00:00\", run: [x]}"), "");
-    refused(LINE_3("{cron: \"0 2 * * *\", zone: ^Mars/Olympus, run: [x]}"), "unknown time zone");
-    refused(LINE_3("{cron: \"0 2 * * *\", zone: ^../../etc/passwd, run: [x]}"),
-            "not the name of a time zone");
-    refused(LINE_3("^{cron: \"0 2 * * *\", zone: local, run: [x]}"), "zone local needs");
-    refused(LINE_3("{at: \"^2027-01-01T00:00\", zone: local, node: nas, run: [x]}"), "needs an offset");
-    refused(LINE_3("^{run: [x]}"), "no trigger");
-    refused(LINE_3("{every: 5m, expires: ^5m, run: [x]}"), "requires `at`");
+    rejected(LINE_3("{cron: \"0 ^25 * * *\", run: [x]}"), "");
+    rejected(LINE_3("{cron: \"0 0 ^30 2 *\", run: [x]}"), "never fire");
+    rejected(LINE_3("{cron: \"^\", run: [x]}"), "missing");
+    rejected(LINE_3("{every: ^0s, run: [x]}"), "`0s`: must not be zero; use a duration like 90s or 5m");
+    rejected(LINE_3("{every: ^10ms, run: [x]}"), "");
+    rejected(LINE_3("{every: ^99999999999999999999d, run: [x]}"), "");
+    rejected(LINE_3("{every: 5^ moons, run: [x]}"), "");
+    rejected(LINE_3("{at: \"2027-^13-01T00:00\", run: [x]}"), "");
+    rejected(LINE_3("{cron: \"0 2 * * *\", zone: ^Mars/Olympus, run: [x]}"), "unknown time zone");
+    rejected(LINE_3("{cron: \"0 2 * * *\", zone: ^../../etc/passwd, run: [x]}"),
+             "not the name of a time zone");
+    rejected(LINE_3("^{cron: \"0 2 * * *\", zone: local, run: [x]}"), "zone local needs");
+    rejected(LINE_3("{at: \"^2027-01-01T00:00\", zone: local, node: nas, run: [x]}"), "needs an offset");
+    rejected(LINE_3("^{run: [x]}"), "no trigger");
+    rejected(LINE_3("{every: 5m, expires: ^5m, run: [x]}"), "requires `at`");
 }
 
 static void a_trailing_newline_is_removed_from_a_cron_expression(void **state)
@@ -268,60 +270,60 @@ static void a_trailing_newline_is_removed_from_a_cron_expression(void **state)
 static void a_job_needs_exactly_one_command(void **state)
 {
     (void)state;
-    refused(LINE_3("^{every: 5m}"), "no command");
-    refused(LINE_3("^{every: 5m, run: [x], shell: y}"), "choose one");
-    refused(LINE_3("{every: 5m, run: ^ls -l}"), "expected a list");
-    refused(LINE_3("{every: 5m, run: ^[]}"), "1 to");
-    refused(LINE_3("{every: 5m, run: ^[\"\", x]}"), "empty");
-    refused(LINE_3("{every: 5m, shell: \"^\"}"), "missing");
-    refused(HEAD "  a:^\n", "a map of keys belongs here");
+    rejected(LINE_3("^{every: 5m}"), "no command");
+    rejected(LINE_3("^{every: 5m, run: [x], shell: y}"), "cannot be used together");
+    rejected(LINE_3("{every: 5m, run: ^ls -l}"), "expected a list");
+    rejected(LINE_3("{every: 5m, run: ^[]}"), "1 to");
+    rejected(LINE_3("{every: 5m, run: ^[\"\", x]}"), "empty");
+    rejected(LINE_3("{every: 5m, shell: \"^\"}"), "missing");
+    rejected(HEAD "  a:^\n", "expected a map of keys");
 }
 
 static void names_hold_no_newline_or_escape(void **state)
 {
     (void)state;
-    refused(HEAD "  \"^a\\nb\": {every: 5m, run: [x]}\n", "no name of a job");
-    refused(HEAD "  \"^a\\eb\": {every: 5m, run: [x]}\n", "no name of a job");
-    refused(HEAD "  \"^\": {every: 5m, run: [x]}\n", "no name of a job");
-    refused(HEAD "  ^a/b/c: {every: 5m, run: [x]}\n", "no name of a job");
-    refused(HEAD "  ^-a: {every: 5m, run: [x]}\n", "no name of a job");
-    refused(LINE_3("{every: 5m, run: [x], user: \"^ro\\not\"}"), "not a valid user name");
-    refused(LINE_3("{every: 5m, run: [x], node: \"^n a\"}"), "no name");
-    refused(LINE_3("{every: 5m, run: [x], where: {\"^a b\": c}}"), "no name");
-    refused(LINE_3("{every: 5m, run: [x], env: {^KATYDID_JOB: c}}"), "set by the node");
-    refused(LINE_3("{every: 5m, run: [x], env: {^A-B: c}}"), "no name of a variable");
-    refused(LINE_3("{every: 5m, run: [^\"a\\0b\"]}"), "zero byte");
+    rejected(HEAD "  \"^a\\nb\": {every: 5m, run: [x]}\n", "not a valid job name");
+    rejected(HEAD "  \"^a\\eb\": {every: 5m, run: [x]}\n", "not a valid job name");
+    rejected(HEAD "  \"^\": {every: 5m, run: [x]}\n", "not a valid job name");
+    rejected(HEAD "  ^a/b/c: {every: 5m, run: [x]}\n", "not a valid job name");
+    rejected(HEAD "  ^-a: {every: 5m, run: [x]}\n", "not a valid job name");
+    rejected(LINE_3("{every: 5m, run: [x], user: \"^ro\\not\"}"), "not a valid user name");
+    rejected(LINE_3("{every: 5m, run: [x], node: \"^n a\"}"), "not a valid name");
+    rejected(LINE_3("{every: 5m, run: [x], where: {\"^a b\": c}}"), "not a valid name");
+    rejected(LINE_3("{every: 5m, run: [x], env: {^KATYDID_JOB: c}}"), "set by the node");
+    rejected(LINE_3("{every: 5m, run: [x], env: {^A-B: c}}"), "not a valid variable name");
+    rejected(LINE_3("{every: 5m, run: [^\"a\\0b\"]}"), "NUL byte");
 }
 
-static void what_is_said_twice_is_refused(void **state)
+static void duplicate_keys_and_jobs_are_rejected(void **state)
 {
     (void)state;
-    refused(LINE_3("{every: 5m, run: [x], ^every: 6m}"), "also in line 3");
-    refused(HEAD "  a: {every: 5m, run: [x]}\n  b: {every: 5m, run: [x]}\n  ^a: {every: 5m, run: [x]}\n",
-            "also in line 3");
-    refused(HEAD "  a: {every: 5m, run: [x]}\n  ^main/a: {every: 5m, run: [x]}\n", "defined twice");
+    rejected(LINE_3("{every: 5m, run: [x], ^every: 6m}"), "also on line 3");
+    rejected(HEAD "  a: {every: 5m, run: [x]}\n  b: {every: 5m, run: [x]}\n  ^a: {every: 5m, run: [x]}\n",
+             "also on line 3");
+    rejected(HEAD "  a: {every: 5m, run: [x]}\n  ^main/a: {every: 5m, run: [x]}\n", "defined twice");
 }
 
-static void the_head_is_checked(void **state)
+static void top_level_keys_are_validated(void **state)
 {
     (void)state;
-    refused("^", "empty");
-    refused("^# nothing\n", "empty");
-    refused("^jobs: {}\n", "`katydid: 1` is missing");
-    refused("katydid: ^2\njobs: {}\n", "version 1 only");
-    refused("^katydid: 1\n", "`jobs` is missing");
-    refused("^- katydid\n", "a map");
-    refused("katydid: 1\njobs: ^[a]\n", "a map of names");
-    refused("katydid: 1\njobs: {}\n^---\nkatydid: 1\n", "second document");
-    refused("katydid: 1\njobs: {a: ^&x {every: 5m, run: [x]}, b: *x}\n", "anchors and tags");
-    refused("katydid: 1\njobs: {a: ^!!str x}\n", "anchors and tags");
-    refused("katydid: 1\nnamespace: \"^a b\"\njobs: {}\n", "no name");
-    refused("katydid: 1\njobs: {\n^", "");
-    refused("katydid: 1\njobs: {^[a]: b}\n", "a plain word");
-    refused("katydid: \xff\n", "UTF-8");
+    rejected("^", "empty");
+    rejected("^# nothing\n", "empty");
+    rejected("^jobs: {}\n", "`katydid: 1` is missing");
+    rejected("katydid: ^2\njobs: {}\n", "version 1 only");
+    rejected("^katydid: 1\n", "`jobs` is missing");
+    rejected("^- katydid\n", "a map");
+    rejected("katydid: 1\njobs: ^[a]\n", "a map from names");
+    rejected("katydid: 1\njobs: {}\n^---\nkatydid: 1\n", "second document");
+    rejected("katydid: 1\njobs: {a: ^&x {every: 5m, run: [x]}, b: *x}\n", "anchors and tags");
+    rejected("katydid: 1\njobs: {a: ^!!str x}\n", "anchors and tags");
+    rejected("katydid: 1\nnamespace: \"^a b\"\njobs: {}\n", "not a valid name");
+    rejected("katydid: 1\njobs: {\n^", "");
+    rejected("katydid: 1\njobs: {^[a]: b}\n", "a plain word");
+    rejected("katydid: \xff\n", "UTF-8");
 }
 
-static void nothing_at_all_is_an_empty_file(void **state)
+static void null_input_is_an_empty_file(void **state)
 {
     (void)state;
     struct job_set set = {0};
@@ -342,23 +344,23 @@ static void a_file_with_no_jobs_names_its_namespace(void **state)
     job_set_deinit(&set);
 }
 
-static void choices_are_listed_when_missed(void **state)
+static void invalid_value_error_lists_the_choices(void **state)
 {
     (void)state;
-    refused("katydid: 1\njobs:\n  a: ^{event: e, run: [x], count: 3}\n", "counts due times");
-    refused(LINE_3("{every: 5m, run: [x], busy: ^never}"), "one of queue|replace|allow|skip");
-    refused(LINE_3("{every: 5m, run: [x], catch_up: ^some}"), "one of last|none|all");
-    refused(LINE_3("{every: 5m, run: [x], catch_up: last:^x}"), "`x`");
-    refused(LINE_3("{every: 5m, run: [x], retry: ^-1}"), "a whole number");
-    refused(LINE_3("{every: 5m, run: [x], retry: ^1000}"), "a whole number");
-    refused(LINE_3("{every: 5m, run: [x], retry: ^{delay: 5s}}"), "`times` is missing");
-    refused(LINE_3("{every: 5m, run: [x], retry: {times: 2, growth: ^0.5}}"), "from 1 to 100");
-    refused(LINE_3("{every: 5m, run: [x], output_limit: ^5T}"), "a size like");
-    refused(LINE_3("{every: 5m, run: [x], output_limit: ^999999G}"), "a size like");
-    refused(LINE_3("{every: 5m, run: [x], directory: ^tmp}"), "an absolute path");
-    refused(LINE_3("{every: 5m, run: [x], where: ^nas}"), "a map like");
-    refused(LINE_3("{every: 5m, run: [x], user: ^[a]}"), "not a list");
-    refused(LINE_3("{every: 5m, run: [x], gap: ^{a: b}}"), "not a map");
+    rejected("katydid: 1\njobs:\n  a: ^{event: e, run: [x], count: 3}\n", "counts due times");
+    rejected(LINE_3("{every: 5m, run: [x], busy: ^never}"), "one of queue|replace|allow|skip");
+    rejected(LINE_3("{every: 5m, run: [x], catch_up: ^some}"), "one of last|none|all");
+    rejected(LINE_3("{every: 5m, run: [x], catch_up: last:^x}"), "`x`");
+    rejected(LINE_3("{every: 5m, run: [x], retry: ^-1}"), "a whole number");
+    rejected(LINE_3("{every: 5m, run: [x], retry: ^1000}"), "a whole number");
+    rejected(LINE_3("{every: 5m, run: [x], retry: ^{delay: 5s}}"), "`times` is missing");
+    rejected(LINE_3("{every: 5m, run: [x], retry: {times: 2, growth: ^0.5}}"), "from 1 to 100");
+    rejected(LINE_3("{every: 5m, run: [x], output_limit: ^5T}"), "a size like");
+    rejected(LINE_3("{every: 5m, run: [x], output_limit: ^999999G}"), "a size like");
+    rejected(LINE_3("{every: 5m, run: [x], directory: ^tmp}"), "an absolute path");
+    rejected(LINE_3("{every: 5m, run: [x], where: ^nas}"), "a map like");
+    rejected(LINE_3("{every: 5m, run: [x], user: ^[a]}"), "not a list");
+    rejected(LINE_3("{every: 5m, run: [x], gap: ^{a: b}}"), "not a map");
 }
 
 static void without_a_user_the_hint_is_given(void **state)
@@ -412,18 +414,18 @@ static void huge_and_deep_files_are_refused_at_once(void **state)
     }
 }
 
-static void a_definition_that_fits_no_record_is_refused(void **state)
+static void oversized_definition_is_rejected(void **state)
 {
     (void)state;
     char *text = repeated("x", 40000, HEAD "  a: {every: 5m, shell: ^");
     char *whole = repeated("}\n", 1, text);
-    refused(whole, "longer than 32768 bytes");
+    rejected(whole, "longer than 32768 bytes");
     free(whole);
     free(text);
 }
 
-// A job that was read, printed and read again is the same job.
-static void survives_the_round(const char *text)
+// Asserts that parsing, printing and parsing `text` again yields the same job.
+static void assert_round_trip(const char *text)
 {
     struct job_set first, again;
     struct buffer yaml = {0};
@@ -433,35 +435,35 @@ static void survives_the_round(const char *text)
     buffer_add_u8(&yaml, 0);
     read_text((const char *)yaml.data, &again);
     if (!job_change_is_none(&again.jobs[0].definition, &first.jobs[0].definition))
-        fail_msg("changed by the round:\n%s", (const char *)yaml.data);
+        fail_msg("changed by the round trip:\n%s", (const char *)yaml.data);
     buffer_deinit(&yaml);
     job_set_deinit(&first);
     job_set_deinit(&again);
 }
 
-static void what_is_exported_is_found_unchanged(void **state)
+static void exported_job_round_trips(void **state)
 {
     (void)state;
-    survives_the_round(
-        HEAD "  a:\n"
-             "    cron: [\"*/5 * * * *\", \"0 4 * * mon\"]\n"
-             "    every: {period: 1h30m, anchor: \"2026-01-01T00:00:00.250Z\"}\n"
-             "    at: [\"2027-10-31T02:30\", \"2027-03-28T02:30\"]\n"
-             "    expires: 15m\n"
-             "    zone: Europe/Berlin\n    gap: skip\n    overlap: twice\n    catch_up: all:6h\n"
-             "    shell: \"echo \\\"quoted\\\" \\\\ $HOME;\\n\\techo \\u0007 \\u2028 Grüße 'x' # no "
-             "comment: yes\"\n"
-             "    user: ops\n    directory: /srv/a b\n"
-             "    env: {B: \"\", A: \"yes\", C: \"1.5\", D: \"- x\"}\n"
-             "    stdin: \"two\\nlines\\n\"\n"
-             "    node: nas\n    where: {site: \"berlin north\", role: \"true\"}\n    spread: all\n"
-             "    time_limit: 90s\n    grace: 1500ms\n    output_limit: 64K\n    busy: queue\n    "
-             "on_lost: report\n"
-             "    retry: {times: 3, delay: 10s, growth: 1.5}\n    keep: {for: 7d, runs: 10}\n"
-             "    note: \"!important: x\"\n");
+    assert_round_trip(HEAD
+                      "  a:\n"
+                      "    cron: [\"*/5 * * * *\", \"0 4 * * mon\"]\n"
+                      "    every: {period: 1h30m, anchor: \"2026-01-01T00:00:00.250Z\"}\n"
+                      "    at: [\"2027-10-31T02:30\", \"2027-03-28T02:30\"]\n"
+                      "    expires: 15m\n"
+                      "    zone: Europe/Berlin\n    gap: skip\n    overlap: twice\n    catch_up: all:6h\n"
+                      "    shell: \"echo \\\"quoted\\\" \\\\ $HOME;\\n\\techo \\u0007 \\u2028 Grüße 'x' # no "
+                      "comment: yes\"\n"
+                      "    user: ops\n    directory: /srv/a b\n"
+                      "    env: {B: \"\", A: \"yes\", C: \"1.5\", D: \"- x\"}\n"
+                      "    stdin: \"two\\nlines\\n\"\n"
+                      "    node: nas\n    where: {site: \"berlin north\", role: \"true\"}\n    spread: all\n"
+                      "    time_limit: 90s\n    grace: 1500ms\n    output_limit: 64K\n    busy: queue\n    "
+                      "on_lost: report\n"
+                      "    retry: {times: 3, delay: 10s, growth: 1.5}\n    keep: {for: 7d, runs: 10}\n"
+                      "    note: \"!important: x\"\n");
 }
 
-static void an_export_has_no_blanks_at_ends_and_no_needless_digits(void **state)
+static void export_has_no_trailing_spaces_or_zeros(void **state)
 {
     (void)state;
     struct job_set set;
@@ -475,10 +477,10 @@ static void an_export_has_no_blanks_at_ends_and_no_needless_digits(void **state)
     job_set_deinit(&set);
 }
 
-static void exported_triggers_of_every_kind_are_found_unchanged(void **state)
+static void all_trigger_kinds_round_trip(void **state)
 {
     (void)state;
-    survives_the_round(
+    assert_round_trip(
         HEAD
         "  a:\n"
         "    every: {period: 5m, from: end}\n"
@@ -493,9 +495,9 @@ static void exported_triggers_of_every_kind_are_found_unchanged(void **state)
         "    max_clock_error: 5s\n"
         "    blackout: [\"0 8 * * MON-FRI for 10h\", {from: 2027-12-24T00:00, until: 2027-12-27T00:00}]\n"
         "    run: [x]\n");
-    survives_the_round(LINE_3("{cron: \"0 3 * * *\", event: deploy, count: 12, run: [x]}"));
-    survives_the_round(LINE_3("{boot: true, node: a, stdin: {text: event}, run: [x]}"));
-    survives_the_round(LINE_3("{after: {job: \"*\", outcome: not-ok}, run: [x]}"));
+    assert_round_trip(LINE_3("{cron: \"0 3 * * *\", event: deploy, count: 12, run: [x]}"));
+    assert_round_trip(LINE_3("{boot: true, node: a, stdin: {text: event}, run: [x]}"));
+    assert_round_trip(LINE_3("{after: {job: \"*\", outcome: not-ok}, run: [x]}"));
 }
 
 static void a_period_keeps_its_phase_unless_it_changes(void **state)
@@ -542,7 +544,7 @@ static void jobs_without_an_anchor_do_not_start_at_once(void **state)
     job_set_deinit(&again);
 }
 
-static void only_a_changed_schedule_begins_anew(void **state)
+static void only_a_schedule_change_bumps_schedule_version(void **state)
 {
     (void)state;
     struct job_set first, command, time;
@@ -552,22 +554,22 @@ static void only_a_changed_schedule_begins_anew(void **state)
     read_text(LINE_3("{cron: \"0 3 * * *\", run: [x]}"), &time);
     struct definition *base = &first.jobs[0].definition, *a = &command.jobs[0].definition,
                       *b = &time.jobs[0].definition;
-    job_change_begin(base, 3, 100);
+    job_change_set_first(base, 3, 100);
     assert_true(base->life == 3 && base->version == 1 && base->schedule_version == 1 && base->since == 100);
     const struct job_change_base from = {.definition = base, .id = id, .settles = {{{8}}}, .settle_count = 1};
-    job_change_follow(a, &from, 200);
+    job_change_set_next(a, &from, 200);
     assert_true(a->life == 3 && a->version == 2 && a->schedule_version == 1 && a->since == 100 &&
                 a->stamp == 200);
     assert_true(hash_equal(&a->edited_from, &id));
     assert_true(a->settle_count == 1 && a->settles[0].b[0] == 8);
-    job_change_follow(b, &from, 300);
+    job_change_set_next(b, &from, 300);
     assert_true(b->version == 2 && b->schedule_version == 2 && b->since == 300);
     job_set_deinit(&first);
     job_set_deinit(&command);
     job_set_deinit(&time);
 }
 
-static void the_order_of_labels_and_variables_means_nothing(void **state)
+static void order_of_labels_and_variables_is_ignored(void **state)
 {
     (void)state;
     struct job_set first, second;
@@ -582,17 +584,17 @@ static void the_order_of_labels_and_variables_means_nothing(void **state)
     job_set_deinit(&second);
 }
 
-static void what_is_said_of_failures_is_checked_and_exported(void **state)
+static void failure_options_are_validated_and_exported(void **state)
 {
     (void)state;
-    survives_the_round(LINE_3("{every: 5m, run: [x], retry: {times: 3, delay: 1s, growth: linear}}"));
-    survives_the_round(LINE_3("{every: 5m, run: [x], retry: {times: 3, growth: 2, jitter: 5s}}"));
-    survives_the_round(LINE_3("{every: 5m, run: [x], total_limit: 90s, pause_after: 3}"));
-    refused(LINE_3("{every: 5m, run: [x], pause_after: ^0}"), "from 1 to 50");
-    survives_the_round(LINE_3("{every: 5m, run: [x], success_pattern: 'done: *', failure_pattern: '[E] '}"));
-    refused(LINE_3("{every: 5m, run: [x], failure_pattern: \"^a\\nb\"}"), "no line break");
-    refused(LINE_3("{every: 5m, run: [x], retry: {times: 3, growth: ^fast}}"),
-            "expected linear, or a factor");
+    assert_round_trip(LINE_3("{every: 5m, run: [x], retry: {times: 3, delay: 1s, growth: linear}}"));
+    assert_round_trip(LINE_3("{every: 5m, run: [x], retry: {times: 3, growth: 2, jitter: 5s}}"));
+    assert_round_trip(LINE_3("{every: 5m, run: [x], total_limit: 90s, pause_after: 3}"));
+    rejected(LINE_3("{every: 5m, run: [x], pause_after: ^0}"), "from 1 to 50");
+    assert_round_trip(LINE_3("{every: 5m, run: [x], success_pattern: 'done: *', failure_pattern: '[E] '}"));
+    rejected(LINE_3("{every: 5m, run: [x], failure_pattern: \"^a\\nb\"}"), "no line break");
+    rejected(LINE_3("{every: 5m, run: [x], retry: {times: 3, growth: ^fast}}"),
+             "expected linear, or a factor");
 }
 
 static void nested_keys_are_printed_in_their_shortest_form(void **state)
@@ -611,33 +613,33 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_example_of_the_manual_is_read),
-        cmocka_unit_test(parts_are_read_and_printed_alike),
-        cmocka_unit_test(parts_that_make_no_sense_are_refused),
-        cmocka_unit_test(every_scalar_is_a_text),
+        cmocka_unit_test(fan_out_options_round_trip),
+        cmocka_unit_test(invalid_fan_out_options_are_rejected),
+        cmocka_unit_test(every_scalar_is_a_string),
         cmocka_unit_test(unknown_and_later_keys_are_refused_with_a_hint),
-        cmocka_unit_test(triggers_that_wait_for_something_are_checked),
-        cmocka_unit_test(what_bends_due_times_is_checked),
+        cmocka_unit_test(event_triggers_are_validated),
+        cmocka_unit_test(schedule_modifiers_are_validated),
         cmocka_unit_test(a_star_without_quotes_is_explained),
         cmocka_unit_test(wrong_triggers_point_at_the_column),
         cmocka_unit_test(a_trailing_newline_is_removed_from_a_cron_expression),
         cmocka_unit_test(a_job_needs_exactly_one_command),
         cmocka_unit_test(names_hold_no_newline_or_escape),
-        cmocka_unit_test(what_is_said_twice_is_refused),
-        cmocka_unit_test(the_head_is_checked),
-        cmocka_unit_test(nothing_at_all_is_an_empty_file),
+        cmocka_unit_test(duplicate_keys_and_jobs_are_rejected),
+        cmocka_unit_test(top_level_keys_are_validated),
+        cmocka_unit_test(null_input_is_an_empty_file),
         cmocka_unit_test(a_file_with_no_jobs_names_its_namespace),
-        cmocka_unit_test(choices_are_listed_when_missed),
+        cmocka_unit_test(invalid_value_error_lists_the_choices),
         cmocka_unit_test(without_a_user_the_hint_is_given),
         cmocka_unit_test(huge_and_deep_files_are_refused_at_once),
-        cmocka_unit_test(a_definition_that_fits_no_record_is_refused),
-        cmocka_unit_test(what_is_exported_is_found_unchanged),
-        cmocka_unit_test(an_export_has_no_blanks_at_ends_and_no_needless_digits),
-        cmocka_unit_test(exported_triggers_of_every_kind_are_found_unchanged),
+        cmocka_unit_test(oversized_definition_is_rejected),
+        cmocka_unit_test(exported_job_round_trips),
+        cmocka_unit_test(export_has_no_trailing_spaces_or_zeros),
+        cmocka_unit_test(all_trigger_kinds_round_trip),
         cmocka_unit_test(a_period_keeps_its_phase_unless_it_changes),
         cmocka_unit_test(jobs_without_an_anchor_do_not_start_at_once),
-        cmocka_unit_test(only_a_changed_schedule_begins_anew),
-        cmocka_unit_test(the_order_of_labels_and_variables_means_nothing),
-        cmocka_unit_test(what_is_said_of_failures_is_checked_and_exported),
+        cmocka_unit_test(only_a_schedule_change_bumps_schedule_version),
+        cmocka_unit_test(order_of_labels_and_variables_is_ignored),
+        cmocka_unit_test(failure_options_are_validated_and_exported),
         cmocka_unit_test(nested_keys_are_printed_in_their_shortest_form),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,4 +1,4 @@
-// test_job_keys.c - the table of job-file keys agrees with the constants that the agent uses.
+// test_job_keys.c - checks that the table of job-file keys agrees with the constants that the agent uses.
 #include "node/cli/job/job_keys.h"
 #include "node/cli/job/job_set.h"
 #include "node/core/cause/news.h"
@@ -41,7 +41,7 @@ static void documented_defaults_match_the_constants(void **state)
     assert_int_equal(job->output_limit_bytes, LIMIT_OUTPUT_SIZE_DEFAULT);
     assert_int_equal(job->priority - 1, DEFINITION_PRIORITY_DEFAULT);
     assert_int_equal(job->wait_limit_ms, DEFINITION_WAIT_LIMIT_MS_MAX);
-    assert_int_equal(job->triggers[0].delay_ms, NEWS_PATIENCE_MS_DEFAULT);
+    assert_int_equal(job->triggers[0].delay_ms, NEWS_GRACE_MS_DEFAULT);
     buffer_deinit(&text);
     job_set_deinit(&set);
 }

@@ -1,4 +1,4 @@
-// test_job_records.c - which records speak of a job, and in which order two disks tell them.
+// test_job_records.c - tests of the record lists and digests that nodes compare in anti-entropy.
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -15,8 +15,8 @@
 
 static struct support_store *const fixture = &support_store_fixture;
 
-// What the one row of the answer lists, or the ids of the records that its rows are about.
-static struct buffer ask(struct effect_query query, bool *ret_more)
+// Runs a query and returns its list row, or the record ids of its rows.
+static struct buffer run_query(struct effect_query query, bool *ret_more)
 {
     struct buffer list = {0};
     struct event event;
@@ -43,7 +43,7 @@ static struct buffer ask(struct effect_query query, bool *ret_more)
 static struct buffer ids_of(const char *job, uint32_t limit)
 {
     bool more;
-    return ask(
+    return run_query(
         (struct effect_query){
             .kind = EFFECT_QUERY_IDS, .job = job, .limit = limit, .windows = MESSAGE_WINDOW_COUNT},
         &more);
@@ -88,29 +88,29 @@ static struct hash put_cursor(const char *job, int64_t decided_ms)
     return put(ENVELOPE_CURSOR, &body);
 }
 
-static void names_come_in_pages(void **state)
+static void job_names_are_paginated(void **state)
 {
     (void)state;
     bool more;
     put_claim("b", MINUTE_MS);
     put_claim("a", MINUTE_MS);
     put_result("a", MINUTE_MS);
-    put_cursor("c", MINUTE_MS); // no item speaks of it
+    put_cursor("c", MINUTE_MS); // a job with only a cursor
     struct effect_query query = {.kind = EFFECT_QUERY_JOBS, .job = "", .limit = 2};
-    struct buffer names = ask(query, &more);
+    struct buffer names = run_query(query, &more);
     assert_true(more);
     assert_int_equal(names.size, 14);
     assert_memory_equal(names.data, "main/a\0main/b", 14);
     buffer_deinit(&names);
     query.job = "main/b";
-    names = ask(query, &more);
+    names = run_query(query, &more);
     assert_false(more);
     assert_int_equal(names.size, 7);
     assert_string_equal((const char *)names.data, "main/c");
     buffer_deinit(&names);
 }
 
-static void claims_come_after_what_settles_them_and_cursors_last(void **state)
+static void ids_list_results_then_claims_then_cursors(void **state)
 {
     (void)state;
     struct hash cursor = put_cursor("a", 9 * MINUTE_MS);
@@ -131,7 +131,7 @@ static void claims_come_after_what_settles_them_and_cursors_last(void **state)
     buffer_deinit(&ids);
 }
 
-// However they came: two disks with the same records list them alike.
+// Stores with the same records list them identically, whatever the insertion order.
 static void equal_sets_are_listed_alike(void **state)
 {
     (void)state;
@@ -148,7 +148,7 @@ static void equal_sets_are_listed_alike(void **state)
     buffer_deinit(&back);
 }
 
-static void the_newest_are_listed_and_no_due_time_in_part(void **state)
+static void limit_keeps_newest_and_never_splits_a_due_time(void **state)
 {
     (void)state;
     struct hash oldest = put_claim("a", MINUTE_MS);
@@ -162,14 +162,14 @@ static void the_newest_are_listed_and_no_due_time_in_part(void **state)
     buffer_deinit(&ids);
 }
 
-// As two nodes that compare at this moment see it.
+// Returns the window digests for a query.
 static struct message_windows windows_of(struct effect_query query)
 {
     struct message_windows windows;
     bool more;
     query.kind = EFFECT_QUERY_DIGESTS;
     query.limit = 1000;
-    struct buffer row = ask(query, &more);
+    struct buffer row = run_query(query, &more);
     assert_int_equal(row.size, sizeof windows);
     memcpy(&windows, row.data, sizeof windows);
     buffer_deinit(&row);
@@ -190,7 +190,7 @@ static int compare_hashes(const void *a, const void *b)
     return memcmp(a, b, sizeof(struct hash));
 }
 
-static void a_digest_follows_what_is_written_and_what_is_too_old(void **state)
+static void digest_tracks_writes_and_lower_bound(void **state)
 {
     (void)state;
     struct hash ids[2] = {put_claim("a", 5 * MINUTE_MS)}, other;
@@ -207,7 +207,7 @@ static void a_digest_follows_what_is_written_and_what_is_too_old(void **state)
     assert_digest("main/a", 8 * MINUTE_MS, NULL, 0);
 }
 
-static void what_is_new_changes_the_digest_of_its_window_alone(void **state)
+static void new_record_changes_only_its_window(void **state)
 {
     (void)state;
     const struct effect_query query = {.job = "main/a", .until_ms = 60 * MINUTE_MS};
@@ -220,32 +220,32 @@ static void what_is_new_changes_the_digest_of_its_window_alone(void **state)
     assert_memory_equal(after.digests[1], before.digests[1],
                         sizeof before.digests - sizeof before.digests[0]);
     bool more;
-    struct buffer ids = ask((struct effect_query){.kind = EFFECT_QUERY_IDS,
-                                                  .job = "main/a",
-                                                  .until_ms = query.until_ms,
-                                                  .limit = 1000,
-                                                  .windows = 1},
-                            &more);
+    struct buffer ids = run_query((struct effect_query){.kind = EFFECT_QUERY_IDS,
+                                                        .job = "main/a",
+                                                        .until_ms = query.until_ms,
+                                                        .limit = 1000,
+                                                        .windows = 1},
+                                  &more);
     assert_int_equal(ids.size, HASH_SIZE);
     assert_memory_equal(ids.data, newest.b, HASH_SIZE);
     buffer_deinit(&ids);
 }
 
-// Who has dropped nothing yet, and who has, say the same of the part that both are asked about.
-static void what_only_one_disk_has_dropped_makes_no_difference(void **state)
+// A pruned and an unpruned store produce the same digests for the range that both retain.
+static void pruning_does_not_change_digests(void **state)
 {
     (void)state;
     const struct effect_query query = {.job = "main/a", .until_ms = 60 * MINUTE_MS, .keep_runs = 10};
     for (int64_t minute = 1; minute < 60; minute++)
         put_result("a", minute * MINUTE_MS);
-    const struct message_windows whole = windows_of(query);
-    assert_int_equal(whole.from_ms, 50 * MINUTE_MS);
+    const struct message_windows unpruned = windows_of(query);
+    assert_int_equal(unpruned.from_ms, 50 * MINUTE_MS);
     support_store_tear_down(NULL);
     support_store_set_up(NULL);
     for (int64_t minute = 50; minute < 60; minute++)
         put_result("a", minute * MINUTE_MS);
     const struct message_windows trimmed = windows_of(query);
-    assert_memory_equal(&trimmed, &whole, sizeof whole);
+    assert_memory_equal(&trimmed, &unpruned, sizeof unpruned);
 }
 
 static void records_are_found_by_their_ids_in_the_order_asked_for(void **state)
@@ -254,18 +254,18 @@ static void records_are_found_by_their_ids_in_the_order_asked_for(void **state)
     struct hash wanted[3] = {put_claim("a", 1 * MINUTE_MS), {{7}}, put_claim("a", 2 * MINUTE_MS)};
     const struct hash turned[3] = {wanted[2], wanted[1], wanted[0]};
     bool more;
-    struct buffer found = ask((struct effect_query){.kind = EFFECT_QUERY_RECORDS,
-                                                    .job = "",
-                                                    .ids = bytes_of(turned, sizeof turned)},
-                              &more);
+    struct buffer found = run_query((struct effect_query){.kind = EFFECT_QUERY_RECORDS,
+                                                          .job = "",
+                                                          .ids = bytes_of(turned, sizeof turned)},
+                                    &more);
     assert_int_equal(found.size, 2 * HASH_SIZE);
     assert_memory_equal(found.data, wanted[2].b, HASH_SIZE);
     assert_memory_equal(found.data + HASH_SIZE, wanted[0].b, HASH_SIZE);
     buffer_deinit(&found);
-    struct buffer missing = ask((struct effect_query){.kind = EFFECT_QUERY_MISSING,
-                                                      .job = "",
-                                                      .ids = bytes_of(turned, sizeof turned)},
-                                &more);
+    struct buffer missing = run_query((struct effect_query){.kind = EFFECT_QUERY_MISSING,
+                                                            .job = "",
+                                                            .ids = bytes_of(turned, sizeof turned)},
+                                      &more);
     assert_int_equal(missing.size, HASH_SIZE);
     assert_memory_equal(missing.data, wanted[1].b, HASH_SIZE);
     buffer_deinit(&missing);
@@ -274,19 +274,20 @@ static void records_are_found_by_their_ids_in_the_order_asked_for(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(names_come_in_pages, support_store_set_up, support_store_tear_down),
-        cmocka_unit_test_setup_teardown(claims_come_after_what_settles_them_and_cursors_last,
-                                        support_store_set_up, support_store_tear_down),
+        cmocka_unit_test_setup_teardown(job_names_are_paginated, support_store_set_up,
+                                        support_store_tear_down),
+        cmocka_unit_test_setup_teardown(ids_list_results_then_claims_then_cursors, support_store_set_up,
+                                        support_store_tear_down),
         cmocka_unit_test_setup_teardown(equal_sets_are_listed_alike, support_store_set_up,
                                         support_store_tear_down),
-        cmocka_unit_test_setup_teardown(the_newest_are_listed_and_no_due_time_in_part, support_store_set_up,
+        cmocka_unit_test_setup_teardown(limit_keeps_newest_and_never_splits_a_due_time, support_store_set_up,
                                         support_store_tear_down),
-        cmocka_unit_test_setup_teardown(a_digest_follows_what_is_written_and_what_is_too_old,
-                                        support_store_set_up, support_store_tear_down),
-        cmocka_unit_test_setup_teardown(what_is_new_changes_the_digest_of_its_window_alone,
-                                        support_store_set_up, support_store_tear_down),
-        cmocka_unit_test_setup_teardown(what_only_one_disk_has_dropped_makes_no_difference,
-                                        support_store_set_up, support_store_tear_down),
+        cmocka_unit_test_setup_teardown(digest_tracks_writes_and_lower_bound, support_store_set_up,
+                                        support_store_tear_down),
+        cmocka_unit_test_setup_teardown(new_record_changes_only_its_window, support_store_set_up,
+                                        support_store_tear_down),
+        cmocka_unit_test_setup_teardown(pruning_does_not_change_digests, support_store_set_up,
+                                        support_store_tear_down),
         cmocka_unit_test_setup_teardown(records_are_found_by_their_ids_in_the_order_asked_for,
                                         support_store_set_up, support_store_tear_down),
     };

@@ -1,4 +1,4 @@
-// test_jobs_follow.c - jobs follow what people sign: new, edited, paused, denied, deleted, anew.
+// test_jobs_follow.c - tests that jobs track signed records: create, edit, pause, deny, delete and re-create.
 #include "node/core/calendar/due.h"
 #include "node/core/intake/intake.h"
 #include "node/core/intake/jobs_follow.h"
@@ -15,17 +15,17 @@
 #define MINUTE_MS 60000LL
 #define HOUR_MS   (60 * MINUTE_MS)
 
-static struct support_room *const room = &support_room_fixture;
+static struct support_room *const core = &support_room_fixture;
 static const struct definition_trigger every_minute = {
     .kind = DEFINITION_EVERY, .period_ms = MINUTE_MS, .anchor_ms = SUPPORT_WALL_MS};
 
-static struct job *take(struct support_record record)
+static struct job *ingest(struct support_record record)
 {
-    struct intake_note note;
-    assert_int_equal(intake_record(&room->intake, buffer_view(&record.envelope), INTAKE_PEER, &note), 0);
+    struct intake_result note;
+    assert_int_equal(intake_record(&core->intake, buffer_view(&record.envelope), INTAKE_PEER, &note), 0);
     support_record_deinit(&record);
-    intake_follow(&room->intake);
-    return jobs_find(&room->jobs, "main/backup");
+    intake_apply_changes(&core->intake);
+    return jobs_find(&core->jobs, "main/backup");
 }
 
 static struct definition version(uint64_t number)
@@ -40,24 +40,24 @@ static struct definition version(uint64_t number)
 static struct job *define(const struct definition *definition)
 {
     struct support_record record = {0};
-    record.id = support_sign_definition(&room->paper.alice, definition, &record.envelope);
-    return take(record);
+    record.id = support_sign_definition(&core->keys.alice, definition, &record.envelope);
+    return ingest(record);
 }
 
-// Owned, and two minutes later, with a due time claimed ahead.
+// Returns a job that this node owns, with the clock advanced until its first due time is claimed ahead.
 static struct job *defined_and_claimed(void)
 {
     const struct definition definition = version(1);
     struct job *job = define(&definition);
     job->tenure.role = TENURE_OWNER;
-    job->tenure.epoch = job->tenure.promised = (struct ledger_epoch){1, room->self.id};
-    support_room_pass(room, MINUTE_MS - SCHEDULE_AHEAD_MS);
-    schedule_wake(&room->schedule, job);
+    job->tenure.epoch = job->tenure.promised = (struct ledger_epoch){1, core->self.id};
+    support_room_advance(core, MINUTE_MS - SCHEDULE_AHEAD_MS);
+    schedule_wake(&core->schedule, job);
     assert_int_equal(job->pending.count, 1);
     return job;
 }
 
-static void a_new_job_stands_in_line_for_an_owner(void **state)
+static void new_job_is_queued_for_owner_selection(void **state)
 {
     (void)state;
     const struct definition definition = version(1);
@@ -66,10 +66,10 @@ static void a_new_job_stands_in_line_for_an_owner(void **state)
     assert_non_null(job->triggers[0].compiled);
     assert_int_equal(job->triggers[0].cursor.decided_ms, SUPPORT_WALL_MS);
     assert_null(job->problem);
-    assert_true(owner_has_work(&room->jobs));
+    assert_true(owner_has_work(&core->jobs));
 }
 
-static void an_edit_that_leaves_the_schedule_alone_moves_nothing(void **state)
+static void edit_without_schedule_change_keeps_cursor_and_claims(void **state)
 {
     (void)state;
     struct job *job = defined_and_claimed();
@@ -84,7 +84,7 @@ static void an_edit_that_leaves_the_schedule_alone_moves_nothing(void **state)
     assert_int_equal(job->tenure.role, TENURE_OWNER);
 }
 
-static void another_schedule_begins_where_it_was_signed(void **state)
+static void new_schedule_starts_at_its_signing_time(void **state)
 {
     (void)state;
     struct job *job = defined_and_claimed();
@@ -93,15 +93,16 @@ static void another_schedule_begins_where_it_was_signed(void **state)
     edited.since = edited.stamp = stamp_of_wall_ms(SUPPORT_WALL_MS + 30000);
     (void)define(&edited);
     assert_int_equal(job->triggers[0].cursor.decided_ms, SUPPORT_WALL_MS + 30000);
-    assert_int_equal(room->intake.past.count, 1); // what the old one missed is seen to
+    // The old schedule is retired so that its missed runs get handled
+    assert_int_equal(core->intake.retired.count, 1);
 }
 
-static void nobody_signs_for_next_year(void **state)
+static void future_signing_time_does_not_delay_the_schedule(void **state)
 {
     (void)state;
     struct definition ahead = version(1);
     ahead.since = ahead.stamp = stamp_of_wall_ms(SUPPORT_WALL_MS + 365 * 24 * HOUR_MS);
-    room->self.clock.followed_ms = 1; // this clock is right, as far as is known
+    core->self.clock.followed_ms = 1; // the local clock is believed to be correct
     const struct job *job = define(&ahead);
     int64_t due_ms;
     assert_true(due_next(job->triggers[0].compiled, SUPPORT_WALL_MS, &due_ms));
@@ -115,7 +116,7 @@ static void denied_for(const char *reason, const struct definition *definition)
     assert_non_null(strstr(reason_text(job->problem).text, reason));
 }
 
-static void what_this_version_cannot_do_is_denied(void **state)
+static void unsupported_features_are_denied(void **state)
 {
     (void)state;
     static const char *const needs[] = {"teleport"};
@@ -139,79 +140,79 @@ static void what_this_version_cannot_do_is_denied(void **state)
     assert_null(job->problem);
 }
 
-static void a_paused_job_stands_still_until_it_is_resumed(void **state)
+static void paused_job_is_suspended_until_resumed(void **state)
 {
     (void)state;
     const struct job *job = defined_and_claimed();
-    struct support_record pause = support_pause(&room->paper, &room->paper.alice, "backup", 1, 100);
+    struct support_record pause = support_pause(&core->keys, &core->keys.alice, "backup", 1, 100);
     const struct record_id id = pause.id;
-    (void)take(pause);
-    assert_int_equal(job->stall->status, LEDGER_SKIPPED);
-    (void)take(support_resume(&room->paper, &room->paper.bob, "backup", &id, 200));
-    assert_null(job->stall);
+    (void)ingest(pause);
+    assert_int_equal(job->suspension->status, LEDGER_SKIPPED);
+    (void)ingest(support_resume(&core->keys, &core->keys.bob, "backup", &id, 200));
+    assert_null(job->suspension);
 }
 
-static void with_a_job_goes_what_waits_of_it(void **state)
+static void deleting_a_job_skips_its_pending_starts(void **state)
 {
     (void)state;
     (void)defined_and_claimed();
-    assert_null(take(support_delete(&room->paper, &room->paper.alice, "backup", 2, 1000)));
-    const struct ledger_writer *writer = &room->ledger.writer;
+    assert_null(ingest(support_delete(&core->keys, &core->keys.alice, "backup", 2, 1000)));
+    const struct ledger_writer *writer = &core->ledger.writer;
     assert_int_equal(writer->verdict_count, 1);
     assert_int_equal(writer->verdicts[0].status, LEDGER_SKIPPED);
     assert_string_equal(reason_text(writer->verdicts[0].reason).text, "the job was deleted");
     struct definition again = version(1);
     again.life = 3;
     const struct job *job = define(&again);
-    assert_int_equal(job->known.count, 0);
+    assert_int_equal(job->attempts.count, 0);
     assert_int_equal(job->tenure.role, TENURE_NOT_MINE);
 }
 
-static void a_life_that_follows_at_once_inherits_nothing(void **state)
+static void new_incarnation_inherits_no_state(void **state)
 {
     (void)state;
     struct job *job = defined_and_claimed();
     struct definition again = version(1);
-    again.life = 3; // its deletion is still on the way
+    again.life = 3; // the deletion record has not arrived yet
     assert_ptr_equal(define(&again), job);
-    assert_int_equal(job->known.count, 0);
+    assert_int_equal(job->attempts.count, 0);
     assert_int_equal(job->pending.count, 0);
     assert_int_equal(job->tenure.role, TENURE_NOT_MINE);
     assert_int_equal(job->tenure.promised.number, 0);
 }
 
-static void a_life_that_comes_back_still_has_what_runs(void **state)
+static void restored_incarnation_regains_its_active_runs(void **state)
 {
     (void)state;
     const struct run_id id = {{1}};
     struct buffer revocation = {0};
-    struct intake_note note;
+    struct intake_result note;
     struct job *job = defined_and_claimed();
-    runs_add(&room->runs, &id, job)->state = RUN_RUNNING;
-    (void)take(support_delete(&room->paper, &room->paper.bob, "backup", 2, 1000));
-    job = take(support_define(&room->paper, &room->paper.bob, "backup", 3, 1));
-    assert_int_equal(job->run_count, 0); // it is of the life before
-    support_trust_entry(&room->paper.trust, support_revoke(SUPPORT_BOB, SUPPORT_STAMP), &revocation);
-    assert_int_equal(intake_record(&room->intake, buffer_view(&revocation), INTAKE_PEER, &note), 0);
-    intake_follow(&room->intake);
-    job = jobs_find(&room->jobs, "main/backup");
+    runs_add(&core->runs, &id, job)->state = RUN_RUNNING;
+    (void)ingest(support_delete(&core->keys, &core->keys.bob, "backup", 2, 1000));
+    job = ingest(support_define(&core->keys, &core->keys.bob, "backup", 3, 1));
+    assert_int_equal(job->run_count, 0); // the run belongs to the previous incarnation
+    support_trust_entry(&core->keys.trust, support_revoke(SUPPORT_BOB, SUPPORT_STAMP), &revocation);
+    assert_int_equal(intake_record(&core->intake, buffer_view(&revocation), INTAKE_PEER, &note), 0);
+    intake_apply_changes(&core->intake);
+    job = jobs_find(&core->jobs, "main/backup");
     assert_int_equal(job->life, 1);
-    assert_int_equal(job->run_count, 1); // or the next one would start beside it
+    assert_int_equal(job->run_count, 1); // otherwise the next run would overlap it
     buffer_deinit(&revocation);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        SUPPORT_ROOM_TEST(a_new_job_stands_in_line_for_an_owner),
-        SUPPORT_ROOM_TEST(an_edit_that_leaves_the_schedule_alone_moves_nothing),
-        SUPPORT_ROOM_TEST(another_schedule_begins_where_it_was_signed),
-        SUPPORT_ROOM_TEST(nobody_signs_for_next_year),
-        SUPPORT_ROOM_TEST(what_this_version_cannot_do_is_denied),
-        SUPPORT_ROOM_TEST(a_paused_job_stands_still_until_it_is_resumed),
-        SUPPORT_ROOM_TEST(with_a_job_goes_what_waits_of_it),
-        SUPPORT_ROOM_TEST(a_life_that_follows_at_once_inherits_nothing),
-        SUPPORT_ROOM_TEST(a_life_that_comes_back_still_has_what_runs),
+        SUPPORT_ROOM_TEST(new_job_is_queued_for_owner_selection),
+        SUPPORT_ROOM_TEST(edit_without_schedule_change_keeps_cursor_and_claims),
+        SUPPORT_ROOM_TEST(new_schedule_starts_at_its_signing_time),
+        SUPPORT_ROOM_TEST(future_signing_time_does_not_delay_the_schedule),
+        SUPPORT_ROOM_TEST(unsupported_features_are_denied),
+        SUPPORT_ROOM_TEST(paused_job_is_suspended_until_resumed),
+        SUPPORT_ROOM_TEST(deleting_a_job_skips_its_pending_starts),
+        SUPPORT_ROOM_TEST(new_incarnation_inherits_no_state),
+        SUPPORT_ROOM_TEST(restored_incarnation_regains_its_active_runs),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,4 +1,5 @@
-// test_journal.c - what started is remembered: across restarts, torn writes, rewriting and forgetting.
+// test_journal.c - tests that the runner's journal remembers started runs across restarts, torn writes,
+// compaction and expiry.
 #include "node/io/runner/exec/journal.h"
 
 #include <fcntl.h>
@@ -16,7 +17,7 @@
 
 #define NOW 1790000000000LL
 
-struct world {
+struct fixture {
     char path[SUPPORT_DIR_ROOM];
     int directory;
     struct journal journal;
@@ -24,42 +25,42 @@ struct world {
     size_t left_count;
 };
 
-static void note_left(void *context, const struct journal_leftover *leftover)
+static void collect_leftover(void *context, const struct journal_leftover *leftover)
 {
-    struct world *world = context;
-    assert_true(world->left_count < COUNT_OF(world->left));
-    world->left[world->left_count++] = *leftover;
+    struct fixture *fixture = context;
+    assert_true(fixture->left_count < COUNT_OF(fixture->left));
+    fixture->left[fixture->left_count++] = *leftover;
 }
 
-static void open_journal(struct world *world)
+static void open_journal(struct fixture *fixture)
 {
-    world->left_count = 0;
-    assert_int_equal(journal_open(&world->journal, world->directory, NOW, note_left, world), 0);
+    fixture->left_count = 0;
+    assert_int_equal(journal_open(&fixture->journal, fixture->directory, NOW, collect_leftover, fixture), 0);
 }
 
-static void reopen(struct world *world)
+static void reopen(struct fixture *fixture)
 {
-    journal_close(&world->journal);
-    open_journal(world);
+    journal_close(&fixture->journal);
+    open_journal(fixture);
 }
 
 static int set_up(void **state)
 {
-    struct world *world = base_alloc(1, sizeof *world);
-    support_dir_make(world->path);
-    world->directory = open(world->path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    open_journal(world);
-    *state = world;
+    struct fixture *fixture = base_alloc(1, sizeof *fixture);
+    support_dir_make(fixture->path);
+    fixture->directory = open(fixture->path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    open_journal(fixture);
+    *state = fixture;
     return 0;
 }
 
 static int tear_down(void **state)
 {
-    struct world *world = *state;
-    journal_close(&world->journal);
-    close(world->directory);
-    support_dir_remove(world->path);
-    free(world);
+    struct fixture *fixture = *state;
+    journal_close(&fixture->journal);
+    close(fixture->directory);
+    support_dir_remove(fixture->path);
+    free(fixture);
     return 0;
 }
 
@@ -80,7 +81,7 @@ static struct run_id run_number(uint64_t number)
     return run;
 }
 
-static int start(struct world *world, uint64_t run, const struct seen_key *key, uint16_t attempt)
+static int start(struct fixture *fixture, uint64_t run, const struct seen_key *key, uint16_t attempt)
 {
     struct journal_leftover leftover = {.frame = {.kind = FRAME_STARTED,
                                                   .run = run_number(run),
@@ -90,10 +91,10 @@ static int start(struct world *world, uint64_t run, const struct seen_key *key, 
                                                             .attempt = attempt,
                                                             .generation = 3}},
                                         .boot = "boot-of-today"};
-    return journal_start(&world->journal, &leftover, key);
+    return journal_start(&fixture->journal, &leftover, key);
 }
 
-static void end(struct world *world, uint64_t run, int exit_code)
+static void end(struct fixture *fixture, uint64_t run, int exit_code)
 {
     struct frame frame = {.kind = FRAME_ENDED,
                           .run = run_number(run),
@@ -102,127 +103,127 @@ static void end(struct world *world, uint64_t run, int exit_code)
                           .status = LEDGER_FAILED,
                           .exit_code = exit_code,
                           .ended_ms = NOW + 5};
-    assert_int_equal(journal_end(&world->journal, &frame), 0);
+    assert_int_equal(journal_end(&fixture->journal, &frame), 0);
 }
 
-static void acknowledge(struct world *world, uint64_t run)
+static void acknowledge(struct fixture *fixture, uint64_t run)
 {
     struct run_id id = run_number(run);
-    journal_acknowledge(&world->journal, &id);
+    journal_acknowledge(&fixture->journal, &id);
 }
 
-static void a_run_without_an_end_is_found_by_the_next_runner(void **state)
+static void unfinished_run_is_found_after_restart(void **state)
 {
-    struct world *world = *state;
+    struct fixture *fixture = *state;
     struct seen_key key = key_of("main/a", 0, 1000);
-    assert_int_equal(start(world, 1, &key, 2), 0);
-    reopen(world);
-    assert_int_equal(world->left_count, 1);
-    assert_int_equal(world->left[0].frame.kind, FRAME_STARTED);
-    assert_int_equal(world->left[0].frame.start.attempt, 2);
-    assert_int_equal(world->left[0].frame.start.generation, 3);
-    assert_string_equal((const char *)world->left[0].boot, "boot-of-today");
-    assert_int_equal(seen_attempt(&world->journal.seen, &key), 2);
+    assert_int_equal(start(fixture, 1, &key, 2), 0);
+    reopen(fixture);
+    assert_int_equal(fixture->left_count, 1);
+    assert_int_equal(fixture->left[0].frame.kind, FRAME_STARTED);
+    assert_int_equal(fixture->left[0].frame.start.attempt, 2);
+    assert_int_equal(fixture->left[0].frame.start.generation, 3);
+    assert_string_equal((const char *)fixture->left[0].boot, "boot-of-today");
+    assert_int_equal(seen_attempt(&fixture->journal.seen, &key), 2);
 }
 
-static void an_end_is_told_again_until_it_is_acknowledged(void **state)
+static void result_is_resent_until_acknowledged(void **state)
 {
-    struct world *world = *state;
+    struct fixture *fixture = *state;
     struct seen_key key = key_of("main/a", 0, 1000);
-    assert_int_equal(start(world, 1, &key, 1), 0);
-    end(world, 1, 3);
-    reopen(world);
-    assert_int_equal(world->left_count, 1);
-    assert_int_equal(world->left[0].frame.kind, FRAME_ENDED);
-    assert_int_equal(world->left[0].frame.exit_code, 3);
-    assert_string_equal(world->left[0].frame.reason, "because");
-    acknowledge(world, 1);
-    acknowledge(world, 1); // twice is harmless
-    assert_int_equal(journal_sync(&world->journal, NOW), 0);
-    reopen(world);
-    assert_int_equal(world->left_count, 0);
-    assert_int_equal(seen_attempt(&world->journal.seen, &key), 1);
+    assert_int_equal(start(fixture, 1, &key, 1), 0);
+    end(fixture, 1, 3);
+    reopen(fixture);
+    assert_int_equal(fixture->left_count, 1);
+    assert_int_equal(fixture->left[0].frame.kind, FRAME_ENDED);
+    assert_int_equal(fixture->left[0].frame.exit_code, 3);
+    assert_string_equal(fixture->left[0].frame.reason, "because");
+    acknowledge(fixture, 1);
+    acknowledge(fixture, 1); // a second acknowledgement is harmless
+    assert_int_equal(journal_sync(&fixture->journal, NOW), 0);
+    reopen(fixture);
+    assert_int_equal(fixture->left_count, 0);
+    assert_int_equal(seen_attempt(&fixture->journal.seen, &key), 1);
 }
 
-static void occurrences_differ_by_each_of_their_parts(void **state)
+static void every_key_field_distinguishes_occurrences(void **state)
 {
-    struct world *world = *state;
+    struct fixture *fixture = *state;
     struct seen_key key = key_of("main/a", 0, 1000);
-    assert_int_equal(start(world, 1, &key, 1), 0);
+    assert_int_equal(start(fixture, 1, &key, 1), 0);
     const struct seen_key others[] = {key_of("main/b", 0, 1000), key_of("main/a", 1, 1000),
                                       key_of("main/a", 0, 1001), key_of("main/a", OCCURRENCE_ORDER, 1000)};
     for (size_t i = 0; i < COUNT_OF(others); i++)
-        assert_int_equal(seen_attempt(&world->journal.seen, &others[i]), 0);
-    assert_int_equal(seen_attempt(&world->journal.seen, &key), 1);
+        assert_int_equal(seen_attempt(&fixture->journal.seen, &others[i]), 0);
+    assert_int_equal(seen_attempt(&fixture->journal.seen, &key), 1);
 }
 
-static void an_order_counts_once_whatever_its_start_says(void **state)
+static void run_request_is_identified_by_its_cause_only(void **state)
 {
-    struct world *world = *state;
+    struct fixture *fixture = *state;
     struct ledger_occurrence order = {
         .job = "main/a", .life = 1, .trigger = OCCURRENCE_ORDER, .cause = {{7}}};
     struct seen_key key = seen_key_of(&order);
-    assert_int_equal(start(world, 1, &key, 1), 0);
+    assert_int_equal(start(fixture, 1, &key, 1), 0);
     order.due_ms = 5;
     order.target.b[0] = 1;
     order.schedule_version = 9;
     key = seen_key_of(&order);
-    assert_int_equal(seen_attempt(&world->journal.seen, &key), 1);
+    assert_int_equal(seen_attempt(&fixture->journal.seen, &key), 1);
     order.cause.b[1] = 1;
     key = seen_key_of(&order);
-    assert_int_equal(seen_attempt(&world->journal.seen, &key), 0);
+    assert_int_equal(seen_attempt(&fixture->journal.seen, &key), 0);
 }
 
-static void a_mark_torn_at_any_byte_is_as_if_never_written(void **state)
+static void torn_start_record_is_discarded(void **state)
 {
-    struct world *world = *state;
+    struct fixture *fixture = *state;
     struct seen_key first = key_of("main/a", 0, 1000), second = key_of("main/a", 0, 2000);
-    assert_int_equal(start(world, 1, &first, 1), 0);
-    uint64_t before = world->journal.log.size_bytes;
-    assert_int_equal(start(world, 2, &second, 1), 0);
-    uint64_t after = world->journal.log.size_bytes;
+    assert_int_equal(start(fixture, 1, &first, 1), 0);
+    uint64_t before = fixture->journal.log.size_bytes;
+    assert_int_equal(start(fixture, 2, &second, 1), 0);
+    uint64_t after = fixture->journal.log.size_bytes;
     for (uint64_t size = after; size-- > before;) {
-        journal_close(&world->journal);
-        int fd = openat(world->directory, "journal", O_RDWR | O_CLOEXEC);
+        journal_close(&fixture->journal);
+        int fd = openat(fixture->directory, "journal", O_RDWR | O_CLOEXEC);
         assert_int_equal(ftruncate(fd, (off_t)size), 0);
         close(fd);
-        open_journal(world);
-        assert_int_equal(world->left_count, 1);
-        assert_int_equal(seen_attempt(&world->journal.seen, &first), 1);
-        assert_int_equal(seen_attempt(&world->journal.seen, &second), 0);
+        open_journal(fixture);
+        assert_int_equal(fixture->left_count, 1);
+        assert_int_equal(seen_attempt(&fixture->journal.seen, &first), 1);
+        assert_int_equal(seen_attempt(&fixture->journal.seen, &second), 0);
     }
 }
 
-static void rewriting_keeps_what_counts_and_shrinks_the_file(void **state)
+static void compaction_keeps_live_entries_and_shrinks_the_file(void **state)
 {
-    struct world *world = *state;
+    struct fixture *fixture = *state;
     struct seen_key open_key = key_of("main/open", 0, 1), ended_key = key_of("main/ended", 0, 1);
     struct stat status;
-    assert_int_equal(start(world, 1000001, &open_key, 1), 0);
-    assert_int_equal(start(world, 1000002, &ended_key, 1), 0);
-    end(world, 1000002, 4);
+    assert_int_equal(start(fixture, 1000001, &open_key, 1), 0);
+    assert_int_equal(start(fixture, 1000002, &ended_key, 1), 0);
+    end(fixture, 1000002, 4);
     uint64_t largest = 0;
     for (uint64_t i = 1; i <= 6000; i++) {
         struct seen_key key = key_of("main/a", 0, (int64_t)i);
-        assert_int_equal(start(world, i, &key, 1), 0);
-        end(world, i, 0);
-        acknowledge(world, i);
-        largest = MAX_OF(largest, world->journal.log.size_bytes);
+        assert_int_equal(start(fixture, i, &key, 1), 0);
+        end(fixture, i, 0);
+        acknowledge(fixture, i);
+        largest = MAX_OF(largest, fixture->journal.log.size_bytes);
         if (i % 1000 == 0)
-            assert_int_equal(journal_sync(&world->journal, NOW), 0);
+            assert_int_equal(journal_sync(&fixture->journal, NOW), 0);
     }
-    assert_int_equal(fstat(world->journal.log.fd, &status), 0);
-    assert_true(world->journal.log.size_bytes < largest);
-    reopen(world);
-    assert_int_equal(world->left_count, 2);
+    assert_int_equal(fstat(fixture->journal.log.fd, &status), 0);
+    assert_true(fixture->journal.log.size_bytes < largest);
+    reopen(fixture);
+    assert_int_equal(fixture->left_count, 2);
     for (uint64_t i = 1; i <= 6000; i++) {
         struct seen_key key = key_of("main/a", 0, (int64_t)i);
-        assert_int_equal(seen_attempt(&world->journal.seen, &key), 1);
+        assert_int_equal(seen_attempt(&fixture->journal.seen, &key), 1);
     }
-    assert_int_equal(seen_attempt(&world->journal.seen, &open_key), 1);
+    assert_int_equal(seen_attempt(&fixture->journal.seen, &open_key), 1);
 }
 
-static void forgetting_costs_the_busy_trigger_and_lets_nothing_start_twice(void **state)
+static void eviction_hits_the_busy_trigger_and_allows_no_duplicate(void **state)
 {
     struct seen seen = {0};
     struct seen_key weekly = key_of("main/weekly", 0, 7), key;
@@ -245,7 +246,7 @@ static void forgetting_costs_the_busy_trigger_and_lets_nothing_start_twice(void 
     seen_deinit(&seen);
 }
 
-static void orders_are_never_forgotten_to_make_room(void **state)
+static void run_requests_are_never_evicted(void **state)
 {
     struct seen seen = {0};
     struct seen_key key;
@@ -257,11 +258,11 @@ static void orders_are_never_forgotten_to_make_room(void **state)
     key = key_of("main/a", OCCURRENCE_ORDER, SEEN_COUNT_MAX + 1);
     assert_false(seen_add(&seen, &key, 1, NOW));
     key = key_of("main/a", OCCURRENCE_ORDER, 1);
-    assert_true(seen_add(&seen, &key, 2, NOW)); // a retry of a known one needs no room
+    assert_true(seen_add(&seen, &key, 2, NOW)); // a retry of a known request needs no new entry
     seen_deinit(&seen);
 }
 
-static void starts_for_times_that_have_not_come_are_forgotten(void **state)
+static void starts_of_future_due_times_are_forgotten(void **state)
 {
     const int64_t hour_ms = 3600000;
     struct seen seen = {0};
@@ -273,7 +274,7 @@ static void starts_for_times_that_have_not_come_are_forgotten(void **state)
     assert_true(seen_add(&seen, &order, 1, NOW + hour_ms));
     seen_add_watermark(&seen, ahead.series, NOW + 2 * hour_ms);
     assert_false(seen_was_early(&seen, &ahead, 0));
-    assert_true(seen_was_early(&seen, &ahead, -hour_ms)); // by a clock that was an hour ahead
+    assert_true(seen_was_early(&seen, &ahead, -hour_ms)); // started while the clock was an hour ahead
     seen_forget_ahead(&seen, NOW);
     assert_int_equal(seen_attempt(&seen, &past), 1);
     assert_int_equal(seen_attempt(&seen, &ahead), 0);
@@ -283,7 +284,7 @@ static void starts_for_times_that_have_not_come_are_forgotten(void **state)
     seen_deinit(&seen);
 }
 
-static void age_forgets_only_beyond_the_newest(void **state)
+static void expiry_keeps_the_newest_entries(void **state)
 {
     struct seen seen = {0};
     struct seen_key key;
@@ -309,16 +310,16 @@ int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
     const struct CMUnitTest tests[] = {
-        TEST(a_run_without_an_end_is_found_by_the_next_runner),
-        TEST(an_end_is_told_again_until_it_is_acknowledged),
-        TEST(occurrences_differ_by_each_of_their_parts),
-        TEST(an_order_counts_once_whatever_its_start_says),
-        TEST(a_mark_torn_at_any_byte_is_as_if_never_written),
-        TEST(rewriting_keeps_what_counts_and_shrinks_the_file),
-        cmocka_unit_test(forgetting_costs_the_busy_trigger_and_lets_nothing_start_twice),
-        cmocka_unit_test(orders_are_never_forgotten_to_make_room),
-        cmocka_unit_test(starts_for_times_that_have_not_come_are_forgotten),
-        cmocka_unit_test(age_forgets_only_beyond_the_newest),
+        TEST(unfinished_run_is_found_after_restart),
+        TEST(result_is_resent_until_acknowledged),
+        TEST(every_key_field_distinguishes_occurrences),
+        TEST(run_request_is_identified_by_its_cause_only),
+        TEST(torn_start_record_is_discarded),
+        TEST(compaction_keeps_live_entries_and_shrinks_the_file),
+        cmocka_unit_test(eviction_hits_the_busy_trigger_and_allows_no_duplicate),
+        cmocka_unit_test(run_requests_are_never_evicted),
+        cmocka_unit_test(starts_of_future_due_times_are_forgotten),
+        cmocka_unit_test(expiry_keeps_the_newest_entries),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,4 +1,4 @@
-// test_known.c - what a node knows of due times is the same whatever came first.
+// test_known.c - tests that the attempt table reaches the same state whatever order records arrive in.
 #include "node/core/ledger/known.h"
 #include "node/core/ledger/occurrence.h"
 
@@ -67,7 +67,7 @@ static void a_claim_covers_every_due_time_it_names(void **state)
     known_deinit(&known);
 }
 
-static void a_result_before_its_claim_gives_the_same(void **state)
+static void result_before_claim_gives_the_same_state(void **state)
 {
     (void)state;
     struct ledger_claim claim = claim_of(&anna, 10000, 3);
@@ -89,7 +89,7 @@ static void a_result_before_its_claim_gives_the_same(void **state)
     }
 }
 
-static void a_status_never_falls(void **state)
+static void status_never_regresses(void **state)
 {
     (void)state;
     struct known known = {0};
@@ -101,7 +101,7 @@ static void a_status_never_falls(void **state)
     known_deinit(&known);
 }
 
-static void of_two_open_claims_the_higher_epoch_counts(void **state)
+static void higher_epoch_wins_between_two_open_claims(void **state)
 {
     (void)state;
     struct known known = {0};
@@ -113,7 +113,7 @@ static void of_two_open_claims_the_higher_epoch_counts(void **state)
     known_deinit(&known);
 }
 
-static void a_verdict_settles_what_was_claimed_in_its_stretch(void **state)
+static void skip_record_closes_claims_in_its_range(void **state)
 {
     (void)state;
     struct known known = {0};
@@ -144,7 +144,7 @@ static void open_due_times_are_never_forgotten(void **state)
         if (due_ms % 10000)
             known_result(&known, &result, &anna);
     }
-    known_forget(&known, 1000000, 4);
+    known_evict(&known, 1000000, 4);
     assert_int_equal(known.count, 20 + 4);
     for (int64_t due_ms = 0; due_ms < 200000; due_ms += 10000)
         assert_non_null(due_at(&known, due_ms));
@@ -152,7 +152,7 @@ static void open_due_times_are_never_forgotten(void **state)
     known_deinit(&known);
 }
 
-static void what_ended_by_a_clock_of_long_ago_is_not_old(void **state)
+static void entry_with_end_time_from_a_slow_clock_is_not_expired(void **state)
 {
     (void)state;
     struct known known = {0};
@@ -161,17 +161,18 @@ static void what_ended_by_a_clock_of_long_ago_is_not_old(void **state)
     result.ended_ms = 33;
     known_claim(&known, &claim);
     known_result(&known, &result, &anna);
-    known_forget(&known, 999000, 0);
+    known_evict(&known, 999000, 0);
     assert_non_null(due_at(&known, 1000000));
-    known_forget(&known, 1000001, 0);
+    known_evict(&known, 1000001, 0);
     assert_null(due_at(&known, 1000000));
     known_deinit(&known);
 }
 
 enum { PIECE_COUNT = 5 };
 
-// A block of claims, the range of its ends, and what another node did and judged meanwhile.
-static void learn(struct known *known, int piece)
+// Applies record number `piece` of five: a block of claims, its range of results, another node's claim and
+// failed result, or a skip record.
+static void apply_piece(struct known *known, int piece)
 {
     static const uint32_t late_ms[4] = {1, 2, 3, 4}, took_ms[4] = {50, 50, 50, 50};
     struct ledger_claim block = claim_of(&anna, 10000, 1), again = claim_of(&bert, 12000, 2);
@@ -209,7 +210,7 @@ static void expect_all_ok(const struct known *known)
     }
 }
 
-static void a_range_says_the_same_whatever_came_first(void **state)
+static void ranges_merge_the_same_in_any_order(void **state)
 {
     (void)state;
     for (int order = 0; order < 120; order++) {
@@ -218,7 +219,7 @@ static void a_range_says_the_same_whatever_came_first(void **state)
         for (int count = PIECE_COUNT, rest = order; count > 0; count--) {
             int at = rest % count;
             rest /= count;
-            learn(&known, left[at]);
+            apply_piece(&known, left[at]);
             memmove(&left[at], &left[at + 1], (size_t)(count - at - 1) * sizeof *left);
         }
         expect_all_ok(&known);
@@ -226,7 +227,7 @@ static void a_range_says_the_same_whatever_came_first(void **state)
     }
 }
 
-static void what_a_clock_that_was_ahead_told_happened_by_now(void **state)
+static void future_timestamps_are_clamped_to_now(void **state)
 {
     const int64_t now_ms = 20000;
     (void)state;
@@ -236,7 +237,7 @@ static void what_a_clock_that_was_ahead_told_happened_by_now(void **state)
     claim.at_ms = result.ended_ms = now_ms + 24 * 3600 * 1000;
     known_claim(&known, &claim);
     known_result(&known, &result, &anna);
-    known_correct(&known, now_ms);
+    known_clamp_times(&known, now_ms);
     const struct known_due *due = due_at(&known, 10000);
     assert_int_equal(due->settled_ms, now_ms);
     assert_int_equal(due->attempts[0].claimed_ms, now_ms);
@@ -244,11 +245,12 @@ static void what_a_clock_that_was_ahead_told_happened_by_now(void **state)
     known_deinit(&known);
 }
 
-// Seed 1370000659. By a false clock somebody has called the whole missed; its owner goes on with it.
-static void a_part_that_was_told_is_kept_though_its_whole_seems_over(void **state)
+// Regression test for seed 1370000659. A node with a wrong clock marked the fan-out run as missed, but the
+// owner still continues the run.
+static void dispatched_task_is_kept_when_its_run_is_marked_missed(void **state)
 {
     struct known known = {0};
-    struct ledger_claim whole = claim_of(&bert, 60000, 1), part = claim_of(&anna, 60000, 1);
+    struct ledger_claim fan_out = claim_of(&bert, 60000, 1), part = claim_of(&anna, 60000, 1);
     const struct ledger_verdict missed = {.occurrence = occurrence_at(60000),
                                           .last_due_ms = 60000,
                                           .count = 1,
@@ -258,13 +260,13 @@ static void a_part_that_was_told_is_kept_though_its_whole_seems_over(void **stat
     (void)state;
     part.occurrence.target = anna;
     const struct known_key key = known_key_of(&part.occurrence, 60000);
-    known_claim(&known, &whole);
+    known_claim(&known, &fan_out);
     known_claim(&known, &part);
     known_verdict(&known, &missed);
-    known_find(&known, &key)->attempts[0].is_told = true;
-    known_forget(&known, 1000, 0);
+    known_find(&known, &key)->attempts[0].is_assigned = true;
+    known_evict(&known, 1000, 0);
     assert_non_null(known_find(&known, &key));
-    known_forget(&known, 62000, 0);
+    known_evict(&known, 62000, 0);
     assert_null(known_find(&known, &key));
     known_deinit(&known);
 }
@@ -273,15 +275,15 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_claim_covers_every_due_time_it_names),
-        cmocka_unit_test(a_result_before_its_claim_gives_the_same),
-        cmocka_unit_test(a_status_never_falls),
-        cmocka_unit_test(of_two_open_claims_the_higher_epoch_counts),
-        cmocka_unit_test(a_verdict_settles_what_was_claimed_in_its_stretch),
+        cmocka_unit_test(result_before_claim_gives_the_same_state),
+        cmocka_unit_test(status_never_regresses),
+        cmocka_unit_test(higher_epoch_wins_between_two_open_claims),
+        cmocka_unit_test(skip_record_closes_claims_in_its_range),
         cmocka_unit_test(open_due_times_are_never_forgotten),
-        cmocka_unit_test(what_ended_by_a_clock_of_long_ago_is_not_old),
-        cmocka_unit_test(a_range_says_the_same_whatever_came_first),
-        cmocka_unit_test(what_a_clock_that_was_ahead_told_happened_by_now),
-        cmocka_unit_test(a_part_that_was_told_is_kept_though_its_whole_seems_over),
+        cmocka_unit_test(entry_with_end_time_from_a_slow_clock_is_not_expired),
+        cmocka_unit_test(ranges_merge_the_same_in_any_order),
+        cmocka_unit_test(future_timestamps_are_clamped_to_now),
+        cmocka_unit_test(dispatched_task_is_kept_when_its_run_is_marked_missed),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

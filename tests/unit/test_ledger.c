@@ -1,4 +1,5 @@
-// test_ledger.c - records of due times survive the journey, and what breaks a bound does not.
+// test_ledger.c - tests that ledger records survive encoding and decoding, and that out-of-range values are
+// rejected.
 #include "tests/fuzz/round.h"
 #include "tests/unit/support_records.h"
 
@@ -102,7 +103,7 @@ static void assert_same_occurrence(const struct ledger_occurrence *a, const stru
     assert_true(hash_equal(&a->cause, &b->cause));
 }
 
-static void claims_survive(void **state)
+static void claims_round_trip(void **state)
 {
     (void)state;
     struct buffer body = {0};
@@ -131,7 +132,7 @@ static void claims_survive(void **state)
     arena_deinit(&arena);
 }
 
-static void results_survive(void **state)
+static void results_round_trip(void **state)
 {
     (void)state;
     struct buffer body = {0};
@@ -154,7 +155,7 @@ static void results_survive(void **state)
     arena_deinit(&arena);
 }
 
-static void verdicts_and_cursors_survive(void **state)
+static void skip_records_and_cursors_round_trip(void **state)
 {
     (void)state;
     struct buffer body = {0};
@@ -181,7 +182,7 @@ static void verdicts_and_cursors_survive(void **state)
     arena_deinit(&arena);
 }
 
-static void segments_survive(void **state)
+static void segments_round_trip(void **state)
 {
     (void)state;
     struct buffer body = {0};
@@ -190,7 +191,7 @@ static void segments_survive(void **state)
     size_t count;
     ledger_segments_encode(&segment, 1, &body);
     assert_int_equal(ledger_segments_decode(buffer_view(&body), &arena, &decoded, &count), 0);
-    buffer_deinit(&body); // what was decoded must not point into it
+    buffer_deinit(&body); // decoded values must not point into the input buffer
     assert_true(run_id_equal(&decoded->run, &segment.run));
     assert_true(decoded->index == 2 && decoded->offset == 4 && decoded->stream == 2);
     assert_true(hash_equal(&decoded->previous, &segment.previous) &&
@@ -235,9 +236,9 @@ static void occurrences_have_bounds(void **state)
     assert_false(occurrence_is_accepted(occurrence));
     occurrence.due_ms = -LIMIT_WALL_MS_MAX;
     assert_true(occurrence_is_accepted(occurrence));
-    occurrence.cause.b[0] = 1; // a due time and a cause: run anew by an order
+    occurrence.cause.b[0] = 1; // both a due time and a cause: a backfill by a run request
     assert_true(occurrence_is_accepted(occurrence));
-    occurrence.trigger = UINT16_MAX; // but what an order runs once has none
+    occurrence.trigger = UINT16_MAX; // a one-off manual run must not have a due time
     assert_false(occurrence_is_accepted(occurrence));
     occurrence.due_ms = 0;
     assert_true(occurrence_is_accepted(occurrence));
@@ -258,12 +259,12 @@ static void a_claim_covers_one_to_sixty_due_times(void **state)
     claim.step_ms++;
     assert_false(accepts_ledger_claims(&claim, 1));
     claim = good_claim();
-    claim.occurrence.due_ms = LIMIT_WALL_MS_MAX - 58999; // the last of them lies a millisecond outside
+    claim.occurrence.due_ms = LIMIT_WALL_MS_MAX - 58999; // the last due time is 1 ms out of range
     assert_false(accepts_ledger_claims(&claim, 1));
     claim.occurrence.due_ms--;
     assert_true(accepts_ledger_claims(&claim, 1));
     claim.occurrence.due_ms = 0;
-    claim.occurrence.cause.b[0] = 1; // an order happens once
+    claim.occurrence.cause.b[0] = 1; // a run request covers a single occurrence
     assert_false(accepts_ledger_claims(&claim, 1));
 }
 
@@ -332,7 +333,7 @@ static void results_have_bounds(void **state)
     assert_false(accepts_ledger_results(&result, 1));
 }
 
-static void a_range_of_results_is_uneventful(void **state)
+static void result_range_holds_only_uneventful_runs(void **state)
 {
     (void)state;
     static const uint32_t late_ms[LIMIT_CLAIM_COUNT_MAX], took_ms[LIMIT_CLAIM_COUNT_MAX];
@@ -372,7 +373,7 @@ static void a_range_of_results_is_uneventful(void **state)
     assert_false(accepts_ledger_results(&result, 1));
 }
 
-static void a_range_tells_when_each_of_its_runs_started_and_ended(void **state)
+static void range_records_start_and_end_of_each_run(void **state)
 {
     (void)state;
     static const uint32_t late_ms[] = {7, 0}, took_ms[] = {300, UINT32_MAX};
@@ -405,11 +406,11 @@ static void a_range_tells_when_each_of_its_runs_started_and_ended(void **state)
     arena_deinit(&arena);
 }
 
-static void a_stretch_of_verdicts_holds_what_fits_in_it(void **state)
+static void skip_record_count_must_fit_its_range(void **state)
 {
     (void)state;
     struct ledger_verdict verdict = good_verdict();
-    verdict.count = 1001; // one each millisecond
+    verdict.count = 1001; // one due time per millisecond
     assert_true(accepts_ledger_verdicts(&verdict, 1));
     verdict.count++;
     assert_false(accepts_ledger_verdicts(&verdict, 1));
@@ -426,7 +427,7 @@ static void a_stretch_of_verdicts_holds_what_fits_in_it(void **state)
     assert_false(accepts_ledger_verdicts(&verdict, 1));
 }
 
-static void a_verdict_never_claims_that_something_ran(void **state)
+static void skip_record_cannot_have_a_run_status(void **state)
 {
     (void)state;
     for (int status = LEDGER_OPEN; status <= LEDGER_OK + 1; status++) {
@@ -487,7 +488,8 @@ static void segments_have_bounds(void **state)
     assert_false(accepts_ledger_segments(&segment, 1));
 }
 
-// As small as each may be: the arena has room for a full list, and nobody takes a longer one.
+// Uses the smallest possible items, to check that the arena holds a full list and that a longer list is
+// rejected.
 static void a_body_has_1_to_64_items(void **state)
 {
     (void)state;
@@ -519,7 +521,7 @@ static void a_body_has_1_to_64_items(void **state)
     }
 }
 
-static void bombs_of_empty_items_are_refused(void **state)
+static void flood_of_empty_items_is_rejected(void **state)
 {
     (void)state;
     struct buffer body = {0};
@@ -533,7 +535,7 @@ static void bombs_of_empty_items_are_refused(void **state)
     buffer_deinit(&body);
 }
 
-static void parts_that_must_be_there_are_missed(void **state)
+static void missing_required_fields_are_rejected(void **state)
 {
     (void)state;
     static const uint8_t empty_item[] = {0x0a, 0};
@@ -541,7 +543,7 @@ static void parts_that_must_be_there_are_missed(void **state)
     assert_false(round_ledger_results(bytes_of(empty_item, 2)));
     assert_false(round_ledger_verdicts(bytes_of(empty_item, 2)));
     assert_false(round_ledger_cursors(bytes_of(empty_item, 2)));
-    // A cursor of a/b, life 1, without an epoch; then with an empty one.
+    // An encoded cursor for job a/b, incarnation 1, with an empty epoch. `without` omits the epoch entirely.
     static const uint8_t cursor[] = {0x0a, 9, 0x0a, 3, 'a', '/', 'b', 0x10, 1, 0x3a, 0};
     uint8_t without[sizeof cursor - 2];
     memcpy(without, cursor, sizeof without);
@@ -580,24 +582,24 @@ static void statuses_have_names(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(claims_survive),
-        cmocka_unit_test(results_survive),
-        cmocka_unit_test(verdicts_and_cursors_survive),
-        cmocka_unit_test(segments_survive),
+        cmocka_unit_test(claims_round_trip),
+        cmocka_unit_test(results_round_trip),
+        cmocka_unit_test(skip_records_and_cursors_round_trip),
+        cmocka_unit_test(segments_round_trip),
         cmocka_unit_test(occurrences_have_bounds),
         cmocka_unit_test(a_claim_covers_one_to_sixty_due_times),
         cmocka_unit_test(a_count_of_zero_is_one),
         cmocka_unit_test(attempts_and_epochs_have_bounds),
         cmocka_unit_test(results_have_bounds),
-        cmocka_unit_test(a_range_of_results_is_uneventful),
-        cmocka_unit_test(a_range_tells_when_each_of_its_runs_started_and_ended),
-        cmocka_unit_test(a_stretch_of_verdicts_holds_what_fits_in_it),
-        cmocka_unit_test(a_verdict_never_claims_that_something_ran),
+        cmocka_unit_test(result_range_holds_only_uneventful_runs),
+        cmocka_unit_test(range_records_start_and_end_of_each_run),
+        cmocka_unit_test(skip_record_count_must_fit_its_range),
+        cmocka_unit_test(skip_record_cannot_have_a_run_status),
         cmocka_unit_test(the_hash_of_a_segment_covers_all_of_it),
         cmocka_unit_test(segments_have_bounds),
         cmocka_unit_test(a_body_has_1_to_64_items),
-        cmocka_unit_test(bombs_of_empty_items_are_refused),
-        cmocka_unit_test(parts_that_must_be_there_are_missed),
+        cmocka_unit_test(flood_of_empty_items_is_rejected),
+        cmocka_unit_test(missing_required_fields_are_rejected),
         cmocka_unit_test(epochs_are_totally_ordered),
         cmocka_unit_test(statuses_have_names),
     };

@@ -1,4 +1,4 @@
-// test_link.c - frames over the socket pair: whole, in order, with their descriptors, and nothing else.
+// test_link.c - tests of frames and descriptor passing over the runner's socket pair.
 #include "node/io/runner/sandbox/link.h"
 
 #include <dirent.h>
@@ -63,7 +63,7 @@ static void frames_arrive_in_order(void **state)
     assert_int_equal(link_receive(&world->right, &world->delivery), LINK_EMPTY);
 }
 
-static void what_the_kernel_does_not_take_waits_with_its_descriptors(void **state)
+static void queued_frames_keep_their_descriptors(void **state)
 {
     struct world *world = *state;
     struct frame frame = {.kind = FRAME_STARTED,
@@ -124,7 +124,7 @@ static void the_largest_record_passes(void **state)
     free(large);
 }
 
-static void the_end_of_the_other_side_is_seen(void **state)
+static void peer_close_is_detected(void **state)
 {
     struct world *world = *state;
     struct frame frame = {.kind = FRAME_HEARTBEAT};
@@ -150,7 +150,7 @@ static void send_raw(struct world *world, const void *data, size_t size, const i
     assert_int_equal(sendmsg(world->left.fd, &message, 0), size);
 }
 
-static void junk_and_giants_are_malformed(void **state)
+static void invalid_and_oversized_frames_are_malformed(void **state)
 {
     struct world *world = *state;
     uint8_t *large = base_alloc(1, LIMIT_RUNNER_FRAME_SIZE_MAX + 2);
@@ -162,7 +162,7 @@ static void junk_and_giants_are_malformed(void **state)
     free(large);
 }
 
-static void descriptors_that_belong_to_no_frame_are_closed(void **state)
+static void unexpected_descriptors_are_closed(void **state)
 {
     struct world *world = *state;
     const uint8_t heartbeat[2] = {FRAME_HEARTBEAT, 1};
@@ -184,12 +184,12 @@ int main(void)
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
     const struct CMUnitTest tests[] = {
         TEST(frames_arrive_in_order),
-        TEST(what_the_kernel_does_not_take_waits_with_its_descriptors),
+        TEST(queued_frames_keep_their_descriptors),
         TEST(a_reader_that_never_reads_is_noticed),
         TEST(the_largest_record_passes),
-        TEST(the_end_of_the_other_side_is_seen),
-        TEST(junk_and_giants_are_malformed),
-        TEST(descriptors_that_belong_to_no_frame_are_closed),
+        TEST(peer_close_is_detected),
+        TEST(invalid_and_oversized_frames_are_malformed),
+        TEST(unexpected_descriptors_are_closed),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

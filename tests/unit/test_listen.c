@@ -38,148 +38,149 @@ static int tear_down(void **state)
     return 0;
 }
 
-static struct listen_wish wish_for(const char *address)
+static struct listen_config config_for(const char *address)
 {
-    struct listen_wish wish = {.listen_count = 1};
-    assert_true(address_parse(address, SOCKET_PORT_DEFAULT, &wish.listen[0]));
-    return wish;
+    struct listen_config config = {.listen_count = 1};
+    assert_true(address_parse(address, SOCKET_PORT_DEFAULT, &config.listen[0]));
+    return config;
 }
 
-static void a_free_port_is_one_for_datagrams_and_streams(void **state)
+static void dynamic_port_is_shared_by_udp_and_tcp(void **state)
 {
     (void)state;
     struct listen_result result;
-    struct listen_wish wish = wish_for("127.0.0.1:0");
-    assert_true(listen_bind(&wish, &tcp[0], &udp[0], &result));
+    struct listen_config config = config_for("127.0.0.1:0");
+    assert_true(listen_bind(&config, &tcp[0], &udp[0], &result));
     assert_int_equal(result.bound_count, 1);
     assert_int_not_equal(result.bound[0].port, 0);
     assert_int_equal(udp[0].sockets[0].address.port, result.bound[0].port);
-    assert_int_equal(result.reached_count, 1);
-    assert_true(address_equal(&result.reached[0], &result.bound[0]));
+    assert_int_equal(result.advertised_count, 1);
+    assert_true(address_equal(&result.advertised[0], &result.bound[0]));
 }
 
-static void a_port_left_open_is_the_one_it_was_before(void **state)
+static void dynamic_port_reuses_previous_port(void **state)
 {
     (void)state;
     struct listen_result first, second;
-    struct listen_wish wish = wish_for("127.0.0.1:0");
-    assert_true(listen_bind(&wish, &tcp[0], &udp[0], &first));
+    struct listen_config config = config_for("127.0.0.1:0");
+    assert_true(listen_bind(&config, &tcp[0], &udp[0], &first));
     udp_close(&udp[0]);
     tcp_close(&tcp[0]);
-    support_feed_turn(&feed);
+    support_feed_poll(&feed);
     tcp_open(&tcp[0], &feed.loop, &feed.feed);
     udp_open(&udp[0], &feed.loop, &feed.feed);
-    wish.before[wish.before_count++] = first.bound[0];
-    assert_true(listen_bind(&wish, &tcp[1], &udp[1], &second));
+    config.before[config.before_count++] = first.bound[0];
+    assert_true(listen_bind(&config, &tcp[1], &udp[1], &second));
     assert_int_equal(second.bound_count, 1);
     assert_true(address_equal(&second.bound[0], &first.bound[0]));
 }
 
-static void a_port_from_before_that_is_taken_is_not_waited_for(void **state)
+static void busy_previous_port_falls_back_to_a_new_one(void **state)
 {
     (void)state;
     struct listen_result first, second;
-    struct listen_wish wish = wish_for("127.0.0.1:0");
-    assert_true(listen_bind(&wish, &tcp[0], &udp[0], &first));
-    wish.before[wish.before_count++] = first.bound[0];
-    assert_true(listen_bind(&wish, &tcp[1], &udp[1], &second));
+    struct listen_config config = config_for("127.0.0.1:0");
+    assert_true(listen_bind(&config, &tcp[0], &udp[0], &first));
+    config.before[config.before_count++] = first.bound[0];
+    assert_true(listen_bind(&config, &tcp[1], &udp[1], &second));
     assert_int_not_equal(second.bound[0].port, first.bound[0].port);
     assert_int_equal(udp_start(&udp[1]), 0);
 }
 
-static void ports_are_remembered_and_rubbish_is_not(void **state)
+static void ports_file_is_loaded_unless_invalid(void **state)
 {
     (void)state;
     char directory[] = "/tmp/katydid-ports-XXXXXX";
     assert_non_null(mkdtemp(directory));
     int folder = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    struct listen_wish wish = wish_for("127.0.0.1:0");
+    struct listen_config config = config_for("127.0.0.1:0");
     struct listen_result result = {.bound_count = 1};
     assert_true(address_parse("127.0.0.1:4711", 0, &result.bound[0]));
-    listen_load_ports(folder, &wish);
-    assert_int_equal(wish.before_count, 0);
-    listen_save_ports(folder, &wish, &result);
-    listen_load_ports(folder, &wish);
-    assert_int_equal(wish.before_count, 1);
-    assert_true(address_equal(&wish.before[0], &result.bound[0]));
+    listen_load_ports(folder, &config);
+    assert_int_equal(config.before_count, 0);
+    listen_save_ports(folder, &config, &result);
+    listen_load_ports(folder, &config);
+    assert_int_equal(config.before_count, 1);
+    assert_true(address_equal(&config.before[0], &result.bound[0]));
     int file = openat(folder, "ports", O_WRONLY | O_TRUNC | O_CLOEXEC);
     assert_int_equal(write(file, "what\n", 5), 5);
     close(file);
-    listen_load_ports(folder, &wish);
-    assert_int_equal(wish.before_count, 0);
+    listen_load_ports(folder, &config);
+    assert_int_equal(config.before_count, 0);
     assert_int_equal(unlinkat(folder, "ports", 0), 0);
     close(folder);
     assert_int_equal(rmdir(directory), 0);
 }
 
-static void a_taken_port_is_one_clear_line(void **state)
+static void port_in_use_gives_clear_error(void **state)
 {
     (void)state;
     struct listen_result first, second;
     char text[ADDRESS_TEXT_ROOM], expected[256];
-    struct listen_wish wish = wish_for("127.0.0.1:0");
-    assert_true(listen_bind(&wish, &tcp[0], &udp[0], &first));
-    wish.listen[0] = first.bound[0];
-    assert_false(listen_bind(&wish, &tcp[1], &udp[1], &second));
+    struct listen_config config = config_for("127.0.0.1:0");
+    assert_true(listen_bind(&config, &tcp[0], &udp[0], &first));
+    config.listen[0] = first.bound[0];
+    assert_false(listen_bind(&config, &tcp[1], &udp[1], &second));
     address_print(&first.bound[0], text);
     snprintf(expected, sizeof expected,
-             "cannot listen on %s: another program has this address; end it, or choose another with --listen",
+             "cannot listen on %s: address already in use; stop the other program, or choose another address "
+             "with --listen",
              text);
     assert_string_equal(second.why, expected);
 }
 
-static void an_address_of_another_machine_is_one_clear_line(void **state)
+static void foreign_address_gives_clear_error(void **state)
 {
     (void)state;
     struct listen_result result;
-    struct listen_wish wish = wish_for("192.0.2.77:0");
-    assert_false(listen_bind(&wish, &tcp[0], &udp[0], &result));
+    struct listen_config config = config_for("192.0.2.77:0");
+    assert_false(listen_bind(&config, &tcp[0], &udp[0], &result));
     assert_string_equal(result.why, "cannot listen on 192.0.2.77:0: this machine has no such address");
 }
 
-static void a_wildcard_is_told_as_addresses_that_others_can_reach(void **state)
+static void wildcard_advertises_interface_addresses(void **state)
 {
     (void)state;
     struct listen_result result;
-    struct listen_wish wish = wish_for("0.0.0.0:0");
-    assert_true(listen_bind(&wish, &tcp[0], &udp[0], &result));
-    assert_true(result.reached_count > 0);
-    for (size_t i = 0; i < result.reached_count; i++) {
-        assert_false(socket_is_wildcard(&result.reached[i]));
-        assert_int_equal(result.reached[i].port, result.bound[0].port);
+    struct listen_config config = config_for("0.0.0.0:0");
+    assert_true(listen_bind(&config, &tcp[0], &udp[0], &result));
+    assert_true(result.advertised_count > 0);
+    for (size_t i = 0; i < result.advertised_count; i++) {
+        assert_false(socket_is_wildcard(&result.advertised[i]));
+        assert_int_equal(result.advertised[i].port, result.bound[0].port);
     }
 }
 
-static void what_is_advertised_is_told_and_nothing_else(void **state)
+static void advertise_option_replaces_bound_addresses(void **state)
 {
     (void)state;
     struct listen_result result;
-    struct listen_wish wish = wish_for("127.0.0.1:0");
-    wish.advertise_count = 1;
-    assert_true(address_parse("198.51.100.4", 0, &wish.advertise[0]));
-    assert_true(listen_bind(&wish, &tcp[0], &udp[0], &result));
-    assert_int_equal(result.reached_count, 1);
-    assert_int_equal(result.reached[0].port, result.bound[0].port);
-    assert_int_equal(result.reached[0].ip[0], 198);
+    struct listen_config config = config_for("127.0.0.1:0");
+    config.advertise_count = 1;
+    assert_true(address_parse("198.51.100.4", 0, &config.advertise[0]));
+    assert_true(listen_bind(&config, &tcp[0], &udp[0], &result));
+    assert_int_equal(result.advertised_count, 1);
+    assert_int_equal(result.advertised[0].port, result.bound[0].port);
+    assert_int_equal(result.advertised[0].ip[0], 198);
 }
 
 static void a_machine_that_lost_its_network_keeps_its_addresses(void **state)
 {
     (void)state;
     struct listen_result result;
-    struct listen_wish wish = wish_for("127.0.0.1:0");
-    assert_true(listen_bind(&wish, &tcp[0], &udp[0], &result));
-    assert_false(listen_follow(&wish, &result)); // nothing has changed
-    assert_true(address_parse("198.51.100.4:1", 0, &result.reached[0]));
-    assert_false(listen_follow(&wish, &result));
-    assert_int_equal(result.reached[0].ip[0], 198);
-    wish.advertise_count = 1;
-    assert_true(address_parse("198.51.100.5:1", 0, &wish.advertise[0]));
-    assert_true(listen_follow(&wish, &result));
-    assert_int_equal(result.reached[0].ip[3], 5);
+    struct listen_config config = config_for("127.0.0.1:0");
+    assert_true(listen_bind(&config, &tcp[0], &udp[0], &result));
+    assert_false(listen_refresh(&config, &result)); // nothing has changed
+    assert_true(address_parse("198.51.100.4:1", 0, &result.advertised[0]));
+    assert_false(listen_refresh(&config, &result));
+    assert_int_equal(result.advertised[0].ip[0], 198);
+    config.advertise_count = 1;
+    assert_true(address_parse("198.51.100.5:1", 0, &config.advertise[0]));
+    assert_true(listen_refresh(&config, &result));
+    assert_int_equal(result.advertised[0].ip[3], 5);
 }
 
-static void options_are_addresses_by_name(void **state)
+static void address_options_are_parsed(void **state)
 {
     (void)state;
     struct daemon_options options;
@@ -192,7 +193,7 @@ static void options_are_addresses_by_name(void **state)
     assert_int_equal(options.seeds[0].port, SOCKET_PORT_DEFAULT);
 }
 
-static void wrong_options_are_refused_by_name(void **state)
+static void invalid_options_are_named_in_the_error(void **state)
 {
     (void)state;
     struct daemon_options options;
@@ -215,17 +216,17 @@ int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
     const struct CMUnitTest tests[] = {
-        TEST(a_free_port_is_one_for_datagrams_and_streams),
-        TEST(a_port_left_open_is_the_one_it_was_before),
-        TEST(a_port_from_before_that_is_taken_is_not_waited_for),
-        TEST(ports_are_remembered_and_rubbish_is_not),
-        TEST(a_taken_port_is_one_clear_line),
-        TEST(an_address_of_another_machine_is_one_clear_line),
-        TEST(a_wildcard_is_told_as_addresses_that_others_can_reach),
-        TEST(what_is_advertised_is_told_and_nothing_else),
+        TEST(dynamic_port_is_shared_by_udp_and_tcp),
+        TEST(dynamic_port_reuses_previous_port),
+        TEST(busy_previous_port_falls_back_to_a_new_one),
+        TEST(ports_file_is_loaded_unless_invalid),
+        TEST(port_in_use_gives_clear_error),
+        TEST(foreign_address_gives_clear_error),
+        TEST(wildcard_advertises_interface_addresses),
+        TEST(advertise_option_replaces_bound_addresses),
         TEST(a_machine_that_lost_its_network_keeps_its_addresses),
-        TEST(options_are_addresses_by_name),
-        TEST(wrong_options_are_refused_by_name),
+        TEST(address_options_are_parsed),
+        TEST(invalid_options_are_named_in_the_error),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,5 +1,5 @@
-// test_member.c - what a node says about itself and others survives the journey; what breaks a bound does
-// not.
+// test_member.c - tests that membership records survive encoding and decoding, and that out-of-range values
+// are rejected.
 #include "tests/fuzz/round.h"
 #include "tests/unit/support_records.h"
 
@@ -32,7 +32,7 @@ static struct member_alive good_alive(void)
                                  .slots = LIMIT_RUNNING_COUNT_MAX,
                                  .takes_work = true,
                                  .clock_trusted = true,
-                                 .clock_kept = true,
+                                 .clock_synced = true,
                                  .authority_number = 5,
                                  .authority_head = {{6}},
                                  .confined = MEMBER_CONFINED_FULL,
@@ -40,7 +40,7 @@ static struct member_alive good_alive(void)
                                  .version = "0.1.0"};
 }
 
-static void alive_claims_survive(void **state)
+static void alive_records_round_trip(void **state)
 {
     (void)state;
     struct buffer body = {0};
@@ -54,21 +54,21 @@ static void alive_claims_survive(void **state)
     for (size_t i = 0; i < COUNT_OF(addresses); i++)
         assert_true(address_equal(&decoded.addresses[i], &addresses[i]));
     assert_true(decoded.probe_interval_ms == 1000 && decoded.slots == LIMIT_RUNNING_COUNT_MAX);
-    assert_true(decoded.takes_work && decoded.clock_trusted && decoded.clock_kept);
+    assert_true(decoded.takes_work && decoded.clock_trusted && decoded.clock_synced);
     assert_true(hash_equal(&decoded.authority_head, &alive.authority_head));
     assert_int_equal(decoded.confined, MEMBER_CONFINED_FULL);
     assert_int_equal(decoded.storage, MEMBER_STORAGE_FAILED);
     assert_string_equal(decoded.version, "0.1.0");
-    assert_int_equal(decoded.copy.ip_size, 0);
+    assert_int_equal(decoded.clone.ip_size, 0);
     alive.takes_work = false;
-    alive.speaking_ms = 7;
-    alive.copy = addresses[1];
+    alive.active_ms = 7;
+    alive.clone = addresses[1];
     buffer_clear(&body);
     member_alive_encode(&alive, &body);
     assert_int_equal(member_alive_decode(buffer_view(&body), &arena, &decoded), 0);
     assert_true(!decoded.takes_work && decoded.clock_trusted);
-    assert_int_equal(decoded.speaking_ms, 7);
-    assert_true(address_equal(&decoded.copy, &addresses[1]));
+    assert_int_equal(decoded.active_ms, 7);
+    assert_true(address_equal(&decoded.clone, &addresses[1]));
     buffer_deinit(&body);
     arena_deinit(&arena);
 }
@@ -101,11 +101,11 @@ static void numbers_have_a_range(void **state)
     alive = good_alive();
     strcpy(alive.zone_data, "");
     assert_true(accepts_member_alive(&alive));
-    strcpy(alive.zone_data, "2026 a\n"); // it is shown to people
+    strcpy(alive.zone_data, "2026 a\n"); // this text is displayed to users
     assert_false(accepts_member_alive(&alive));
 }
 
-static void what_a_machine_knows_of_time_zones_is_told(void **state)
+static void time_zone_information_round_trips(void **state)
 {
     (void)state;
     struct buffer body = {0};
@@ -135,8 +135,9 @@ static bool address_is_accepted(struct address address)
     return accepts_member_alive(&alive);
 }
 
-// Others send to these addresses: one that means many machines would make the fleet a weapon.
-static void addresses_name_one_machine_and_a_port(void **state)
+// Other nodes send to these addresses, so a broadcast or multicast address would let an attacker use the
+// fleet to flood a network.
+static void addresses_must_be_unicast_with_a_port(void **state)
 {
     (void)state;
     assert_true(address_is_accepted((struct address){.ip = {10, 1, 2, 3}, .ip_size = 4, .port = 1}));
@@ -165,8 +166,8 @@ static void there_are_one_to_sixteen_addresses(void **state)
     assert_false(accepts_member_alive(&alive));
 }
 
-// Urgent news is pushed at once, so it must ride in a rumour however much there is to say.
-static void the_largest_alive_claim_fits_a_rumour(void **state)
+// Urgent updates are pushed immediately, so even the largest alive record must fit in one rumor.
+static void largest_alive_record_fits_in_a_rumor(void **state)
 {
     (void)state;
     struct envelope_signer signer = support_signer(NULL, 1);
@@ -192,7 +193,7 @@ static void the_largest_alive_claim_fits_a_rumour(void **state)
     buffer_deinit(&record);
 }
 
-static void leaves_and_suspicions_survive(void **state)
+static void leaves_and_suspicions_round_trip(void **state)
 {
     (void)state;
     struct buffer body = {0};
@@ -214,15 +215,15 @@ static void leaves_and_suspicions_survive(void **state)
     assert_false(accepts_member_leave(&leave));
     suspicion.generation = UINT64_MAX;
     assert_false(accepts_member_suspicion(&suspicion));
-    assert_false(round_member_suspicion((struct bytes){0})); // nobody in particular
+    assert_false(round_member_suspicion((struct bytes){0})); // an empty body names no node
 }
 
-static void a_bomb_of_empty_addresses_is_refused(void **state)
+static void flood_of_empty_addresses_is_rejected(void **state)
 {
     (void)state;
     struct buffer body = {0};
     while (body.size < LIMIT_RECORD_SIZE_MAX)
-        buffer_add(&body, "\x22\x00", 2); // field 4
+        buffer_add(&body, "\x22\x00", 2); // an empty field 4 (address)
     assert_false(round_member_alive(buffer_view(&body)));
     buffer_deinit(&body);
 }
@@ -230,14 +231,14 @@ static void a_bomb_of_empty_addresses_is_refused(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(alive_claims_survive),
+        cmocka_unit_test(alive_records_round_trip),
         cmocka_unit_test(numbers_have_a_range),
-        cmocka_unit_test(what_a_machine_knows_of_time_zones_is_told),
-        cmocka_unit_test(addresses_name_one_machine_and_a_port),
+        cmocka_unit_test(time_zone_information_round_trips),
+        cmocka_unit_test(addresses_must_be_unicast_with_a_port),
         cmocka_unit_test(there_are_one_to_sixteen_addresses),
-        cmocka_unit_test(the_largest_alive_claim_fits_a_rumour),
-        cmocka_unit_test(leaves_and_suspicions_survive),
-        cmocka_unit_test(a_bomb_of_empty_addresses_is_refused),
+        cmocka_unit_test(largest_alive_record_fits_in_a_rumor),
+        cmocka_unit_test(leaves_and_suspicions_round_trip),
+        cmocka_unit_test(flood_of_empty_addresses_is_rejected),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

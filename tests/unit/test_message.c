@@ -1,4 +1,4 @@
-// test_message.c - messages between nodes: what goes in comes out, and nothing else is believed.
+// test_message.c - tests that node-to-node messages round-trip and that malformed ones are rejected.
 #include "proto/message.h"
 
 #include <setjmp.h>
@@ -25,16 +25,16 @@ static void lists_keep_their_order(void **state)
     buffer_deinit(&body);
 }
 
-static void a_count_beyond_the_bytes_takes_no_memory(void **state)
+static void oversized_count_allocates_no_memory(void **state)
 {
     (void)state;
     struct buffer body = {0};
     struct arena arena = {0};
     struct message_list list;
-    struct message_take take;
+    struct message_takeover take;
     buffer_add_u32(&body, UINT32_MAX);
     assert_int_equal(message_list_decode(buffer_view(&body), &arena, &list), MESSAGE_MALFORMED);
-    assert_int_equal(message_take_decode(buffer_view(&body), &arena, &take), MESSAGE_MALFORMED);
+    assert_int_equal(message_takeover_decode(buffer_view(&body), &arena, &take), MESSAGE_MALFORMED);
     assert_int_equal(arena.used, 0);
     arena_deinit(&arena);
     buffer_deinit(&body);
@@ -44,30 +44,30 @@ static struct buffer full_taken(void)
 {
     static const struct message_cursor cursors[2] = {{1, 0, 1000}, {2, 3, INT64_MAX}};
     static const struct run_id running[1] = {{{7, 8}}};
-    struct message_taken_job taken = {.job = "main/a",
-                                      .life = 3,
-                                      .asked_number = 9,
-                                      .epoch_number = 10,
-                                      .epoch_node = {{1}},
-                                      .previous_owner = {{2}},
-                                      .cursor_count = 2,
-                                      .running = running,
-                                      .running_count = 1};
+    struct message_promise_job taken = {.job = "main/a",
+                                        .life = 3,
+                                        .asked_number = 9,
+                                        .epoch_number = 10,
+                                        .epoch_node = {{1}},
+                                        .previous_owner = {{2}},
+                                        .cursor_count = 2,
+                                        .running = running,
+                                        .running_count = 1};
     struct message_cursor copies[2];
     memcpy(copies, cursors, sizeof copies);
     taken.cursors = copies;
     struct buffer body = {0};
-    assert_int_equal(message_taken_encode(&taken, 1, &body), 1);
+    assert_int_equal(message_promise_encode(&taken, 1, &body), 1);
     return body;
 }
 
-static void an_answer_to_take_comes_through(void **state)
+static void takeover_reply_round_trips(void **state)
 {
     (void)state;
     struct buffer body = full_taken();
     struct arena arena = {0};
-    struct message_taken taken;
-    assert_int_equal(message_taken_decode(buffer_view(&body), &arena, &taken), 0);
+    struct message_promise taken;
+    assert_int_equal(message_promise_decode(buffer_view(&body), &arena, &taken), 0);
     assert_int_equal(taken.count, 1);
     assert_string_equal(taken.jobs[0].job, "main/a");
     assert_int_equal(taken.jobs[0].asked_number, 9);
@@ -81,27 +81,28 @@ static void an_answer_to_take_comes_through(void **state)
     buffer_deinit(&body);
 }
 
-static void every_cut_of_an_answer_is_refused(void **state)
+static void truncated_takeover_reply_is_rejected(void **state)
 {
     (void)state;
     struct buffer body = full_taken();
     for (size_t size = 0; size < body.size; size++) {
         struct arena arena = {0};
-        struct message_taken taken;
-        assert_int_equal(message_taken_decode(bytes_of(body.data, size), &arena, &taken), MESSAGE_MALFORMED);
+        struct message_promise taken;
+        assert_int_equal(message_promise_decode(bytes_of(body.data, size), &arena, &taken),
+                         MESSAGE_MALFORMED);
         arena_deinit(&arena);
     }
     buffer_deinit(&body);
 }
 
-static void many_jobs_are_taken_in_messages_that_fit(void **state)
+static void takeover_of_many_jobs_is_split_into_messages(void **state)
 {
     (void)state;
     enum { JOBS = 3000 };
-    struct message_take_job *jobs = base_alloc(JOBS, sizeof *jobs);
+    struct message_takeover_job *jobs = base_alloc(JOBS, sizeof *jobs);
     size_t at = 0, messages = 0;
     for (size_t i = 0; i < JOBS; i++) {
-        jobs[i] = (struct message_take_job){
+        jobs[i] = (struct message_takeover_job){
             .life = 1, .epoch_number = i, .decided_ms = -5, .open_count = i % (MESSAGE_STRETCH_MAX + 1)};
         snprintf(jobs[i].job, sizeof jobs[i].job, "main/job-%zu", i);
         for (size_t k = 0; k < jobs[i].open_count; k++)
@@ -110,10 +111,10 @@ static void many_jobs_are_taken_in_messages_that_fit(void **state)
     for (; at < JOBS; messages++) {
         struct buffer body = {0};
         struct arena arena = {0};
-        struct message_take take;
-        size_t written = message_take_encode(jobs + at, JOBS - at, &body);
+        struct message_takeover take;
+        size_t written = message_takeover_encode(jobs + at, JOBS - at, &body);
         assert_in_range(body.size, 1, LIMIT_STREAM_FRAME_SIZE_MAX);
-        assert_int_equal(message_take_decode(buffer_view(&body), &arena, &take), 0);
+        assert_int_equal(message_takeover_decode(buffer_view(&body), &arena, &take), 0);
         assert_int_equal(take.count, written);
         for (size_t i = 0; i < written; i++)
             assert_memory_equal(&take.jobs[i], &jobs[at + i], sizeof jobs[0]);
@@ -125,25 +126,25 @@ static void many_jobs_are_taken_in_messages_that_fit(void **state)
     free(jobs);
 }
 
-static void more_open_stretches_than_allowed_are_refused(void **state)
+static void too_many_open_ranges_are_rejected(void **state)
 {
     (void)state;
-    struct message_take_job job = {.job = "main/a", .life = 1, .open_count = MESSAGE_STRETCH_MAX};
+    struct message_takeover_job job = {.job = "main/a", .life = 1, .open_count = MESSAGE_STRETCH_MAX};
     struct buffer body = {0};
     struct arena arena = {0};
-    struct message_take take;
-    message_take_encode(&job, 1, &body);
+    struct message_takeover take;
+    message_takeover_encode(&job, 1, &body);
     size_t open_count_at = body.size - sizeof job.open - 1;
     assert_int_equal(body.data[open_count_at], MESSAGE_STRETCH_MAX);
     body.data[open_count_at]++;
     for (size_t i = 0; i < sizeof job.open[0]; i++)
         buffer_add_u8(&body, 0);
-    assert_int_equal(message_take_decode(buffer_view(&body), &arena, &take), MESSAGE_MALFORMED);
+    assert_int_equal(message_takeover_decode(buffer_view(&body), &arena, &take), MESSAGE_MALFORMED);
     arena_deinit(&arena);
     buffer_deinit(&body);
 }
 
-static void a_list_longer_than_a_message_goes_in_several(void **state)
+static void long_list_is_split_into_several_messages(void **state)
 {
     (void)state;
     enum { RECORDS = 40, SIZE = 5000 };
@@ -171,19 +172,19 @@ static void names_of_jobs_are_checked(void **state)
     (void)state;
     static const char *const bad[] = {"", "a", "main/", "main/a\n", "../x", "main/a/b"};
     for (size_t i = 0; i < COUNT_OF(bad); i++) {
-        struct message_take_job job = {.life = 1, .epoch_number = 1};
+        struct message_takeover_job job = {.life = 1, .epoch_number = 1};
         struct buffer body = {0};
         struct arena arena = {0};
-        struct message_take take;
+        struct message_takeover take;
         snprintf(job.job, sizeof job.job, "%s", bad[i]);
-        message_take_encode(&job, 1, &body);
-        assert_int_equal(message_take_decode(buffer_view(&body), &arena, &take), MESSAGE_MALFORMED);
+        message_takeover_encode(&job, 1, &body);
+        assert_int_equal(message_takeover_decode(buffer_view(&body), &arena, &take), MESSAGE_MALFORMED);
         arena_deinit(&arena);
         buffer_deinit(&body);
     }
 }
 
-static void what_is_told_carries_records_stories_and_live_runs(void **state)
+static void query_reply_carries_records_event_logs_and_live_runs(void **state)
 {
     (void)state;
     static const struct run_id live[2] = {{{1}}, {{2}}};
@@ -191,25 +192,25 @@ static void what_is_told_carries_records_stories_and_live_runs(void **state)
     struct message_story stories[2] = {{.job = "main/a", .stamp = 99, .what = "took over"},
                                        {.job = "", .stamp = 100, .what = "slept"}};
     struct bytes records[2] = {bytes_of_text("record"), bytes_of_text("another")};
-    struct message_told told = {.number = 4,
-                                .done = true,
-                                .envelopes = {records, 2},
-                                .stories = stories,
-                                .story_count = 2,
-                                .live = live,
-                                .live_started_ms = started_ms,
-                                .live_count = 2};
+    struct message_reply told = {.number = 4,
+                                 .done = true,
+                                 .envelopes = {records, 2},
+                                 .log_entries = stories,
+                                 .log_entry_count = 2,
+                                 .live = live,
+                                 .live_started_ms = started_ms,
+                                 .live_count = 2};
     struct buffer body = {0};
     struct arena arena = {0};
-    struct message_told got;
-    message_told_encode(&told, &body);
-    assert_int_equal(message_told_decode(buffer_view(&body), &arena, &got), 0);
-    assert_true(got.done && got.story_count == 2);
-    assert_string_equal(got.stories[0].what, "took over");
-    assert_true(got.stories[1].stamp == 100);
+    struct message_reply got;
+    message_reply_encode(&told, &body);
+    assert_int_equal(message_reply_decode(buffer_view(&body), &arena, &got), 0);
+    assert_true(got.done && got.log_entry_count == 2);
+    assert_string_equal(got.log_entries[0].what, "took over");
+    assert_true(got.log_entries[1].stamp == 100);
     for (size_t size = 0; size < body.size; size++)
-        assert_int_equal(message_told_decode(bytes_of(body.data, size), &arena, &got), MESSAGE_MALFORMED);
-    assert_int_equal(message_told_decode(buffer_view(&body), &arena, &got), 0);
+        assert_int_equal(message_reply_decode(bytes_of(body.data, size), &arena, &got), MESSAGE_MALFORMED);
+    assert_int_equal(message_reply_decode(buffer_view(&body), &arena, &got), 0);
     assert_int_equal(got.envelopes.count, 2);
     assert_true(bytes_equal(got.envelopes.items[1], records[1]));
     assert_int_equal(got.live_count, 2);
@@ -218,7 +219,7 @@ static void what_is_told_carries_records_stories_and_live_runs(void **state)
     buffer_deinit(&body);
 }
 
-static void a_comparison_comes_through_and_every_cut_of_it_is_refused(void **state)
+static void comparison_round_trips_and_rejects_truncation(void **state)
 {
     (void)state;
     struct message_compare_job jobs[2] = {{.job = "main/a", .digest = {1}, .index = 3, .from_ms = -7},
@@ -258,7 +259,7 @@ static void a_window_ends_four_times_as_far_back_as_the_one_before(void **state)
     assert_int_equal(message_window(INT64_MAX, INT64_MIN), MESSAGE_WINDOW_COUNT - 1);
 }
 
-static void a_detour_comes_through(void **state)
+static void relay_message_round_trips(void **state)
 {
     (void)state;
     const struct message_detour detour = {
@@ -277,7 +278,7 @@ static void a_detour_comes_through(void **state)
     buffer_deinit(&body);
 }
 
-static void what_differs_and_what_is_lacking_come_through(void **state)
+static void difference_and_missing_lists_round_trip(void **state)
 {
     (void)state;
     const struct message_compared compared = {
@@ -341,7 +342,8 @@ static void every_query_type_round_trips_and_rejects_truncation(void **state)
     }
 }
 
-// Appends bytes that no decoder knows. Empties the buffer for the next message; the view lasts until then.
+// Appends an unknown trailing field to `body` and returns a view of the bytes. Resets the buffer, so the view
+// is valid only until the next message is encoded.
 static struct bytes with_new_field(struct buffer *body)
 {
     buffer_add_text(body, "a new field");
@@ -358,13 +360,14 @@ static void trailing_fields_are_ignored(void **state)
     const struct hash id = {{1}};
     struct message_offer offer;
     struct message_compared compared;
-    assert_int_equal(message_taken_decode(with_new_field(&body), &arena, &(struct message_taken){0}), 0);
-    message_take_encode(&(struct message_take_job){.job = "main/a"}, 1, &body);
-    assert_int_equal(message_take_decode(with_new_field(&body), &arena, &(struct message_take){0}), 0);
+    assert_int_equal(message_promise_decode(with_new_field(&body), &arena, &(struct message_promise){0}), 0);
+    message_takeover_encode(&(struct message_takeover_job){.job = "main/a"}, 1, &body);
+    assert_int_equal(message_takeover_decode(with_new_field(&body), &arena, &(struct message_takeover){0}),
+                     0);
     message_list_encode(&(struct bytes){id.b, 1}, 1, &body);
     assert_int_equal(message_list_decode(with_new_field(&body), &arena, &(struct message_list){0}), 0);
-    message_told_encode(&(struct message_told){0}, &body);
-    assert_int_equal(message_told_decode(with_new_field(&body), &arena, &(struct message_told){0}), 0);
+    message_reply_encode(&(struct message_reply){0}, &body);
+    assert_int_equal(message_reply_decode(with_new_field(&body), &arena, &(struct message_reply){0}), 0);
     message_compare_encode(&(struct message_compare){0}, &body);
     assert_int_equal(message_compare_decode(with_new_field(&body), &arena, &(struct message_compare){0}), 0);
     message_compared_encode(&(struct message_compared){.count = 1}, &body);
@@ -380,18 +383,18 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(lists_keep_their_order),
-        cmocka_unit_test(a_count_beyond_the_bytes_takes_no_memory),
-        cmocka_unit_test(an_answer_to_take_comes_through),
-        cmocka_unit_test(every_cut_of_an_answer_is_refused),
-        cmocka_unit_test(many_jobs_are_taken_in_messages_that_fit),
-        cmocka_unit_test(more_open_stretches_than_allowed_are_refused),
-        cmocka_unit_test(a_list_longer_than_a_message_goes_in_several),
+        cmocka_unit_test(oversized_count_allocates_no_memory),
+        cmocka_unit_test(takeover_reply_round_trips),
+        cmocka_unit_test(truncated_takeover_reply_is_rejected),
+        cmocka_unit_test(takeover_of_many_jobs_is_split_into_messages),
+        cmocka_unit_test(too_many_open_ranges_are_rejected),
+        cmocka_unit_test(long_list_is_split_into_several_messages),
         cmocka_unit_test(names_of_jobs_are_checked),
-        cmocka_unit_test(what_is_told_carries_records_stories_and_live_runs),
-        cmocka_unit_test(a_comparison_comes_through_and_every_cut_of_it_is_refused),
+        cmocka_unit_test(query_reply_carries_records_event_logs_and_live_runs),
+        cmocka_unit_test(comparison_round_trips_and_rejects_truncation),
         cmocka_unit_test(a_window_ends_four_times_as_far_back_as_the_one_before),
-        cmocka_unit_test(a_detour_comes_through),
-        cmocka_unit_test(what_differs_and_what_is_lacking_come_through),
+        cmocka_unit_test(relay_message_round_trips),
+        cmocka_unit_test(difference_and_missing_lists_round_trip),
         cmocka_unit_test(every_query_type_round_trips_and_rejects_truncation),
         cmocka_unit_test(trailing_fields_are_ignored),
     };

@@ -1,6 +1,7 @@
-// test_mutations.c - signed records of every kind, changed in many ways: none is accepted.
+// test_mutations.c - mutates signed records of every kind in many ways and checks that no mutant is accepted.
 //
-// KATYDID_MUTATIONS sets how many (10,000), KATYDID_SEED the sequence; both are printed.
+// KATYDID_MUTATIONS sets the number of mutations (default 10,000) and KATYDID_SEED the random seed. Both are
+// printed.
 #include "tests/unit/support_records.h"
 
 #include <setjmp.h>
@@ -11,10 +12,10 @@
 
 #include <cmocka.h>
 
-static uint64_t setting(const char *name, uint64_t usual)
+static uint64_t setting(const char *name, uint64_t fallback)
 {
     const char *text = getenv(name);
-    return text ? strtoull(text, NULL, 0) : usual;
+    return text ? strtoull(text, NULL, 0) : fallback;
 }
 
 static bool is_accepted(const struct support_fleet *fleet, struct bytes record)
@@ -65,7 +66,7 @@ static void change_length(struct buffer *record, uint64_t *random)
         buffer_add(record, &number, 1 + (number >> 8) % sizeof number);
 }
 
-// The body of another record under this header, its length made to fit.
+// Replaces the body of `record` with that of `other` and adjusts the length in the header.
 static void change_body(struct buffer *record, const struct buffer *other)
 {
     record->size = ENVELOPE_HEADER_SIZE;
@@ -73,7 +74,7 @@ static void change_body(struct buffer *record, const struct buffer *other)
     memcpy(record->data + ENVELOPE_HEADER_SIZE - 4, other->data + ENVELOPE_HEADER_SIZE - 4, 4);
 }
 
-// Signer, signature and length of another record over this kind and body.
+// Replaces the signer, signature and length of `record` with those of `other`, keeping the kind and body.
 static void change_header(struct buffer *record, const struct buffer *other)
 {
     memcpy(record->data + 2, other->data + 2, NODE_ID_SIZE + SIGNATURE_SIZE);
@@ -91,7 +92,7 @@ static void mutate(struct buffer *record, const struct buffer *other, uint64_t *
     case 2:
         change_header(record, other);
         break;
-    case 3: // one kind passed off as another
+    case 3: // pass one record kind off as another
         record->data[0] = (uint8_t)support_kinds[support_random(random) % support_kind_count];
         break;
     default:
@@ -127,7 +128,7 @@ static void no_mutation_is_accepted(void **state)
     support_fleet_deinit(&fleet);
 }
 
-// What a store that trusts ids alone would fall for: the id of a known record with another signature.
+// A store that trusted record ids alone would accept a known record with a different signature.
 static void a_known_body_with_a_bad_signature_is_refused(void **state)
 {
     (void)state;

@@ -1,4 +1,4 @@
-// test_name.c - names, UTF-8 text, job names.
+// test_name.c - tests validation of names, job names and UTF-8 text.
 #include "proto/name.h"
 
 #include <setjmp.h>
@@ -21,7 +21,7 @@ static void names_follow_the_pattern(void **state)
     assert_false(name_is_valid(bytes_of("a\0b", 3)));
 }
 
-static void users_have_more_names(void **state)
+static void user_names_allow_more_characters(void **state)
 {
     (void)state;
     static const char *const good[] = {"_aide", "Debian-exim", "www-data", "first.last",
@@ -42,7 +42,8 @@ static void names_have_63_characters_at_most(void **state)
     assert_false(name_is_valid(bytes_of(text, 64)));
 }
 
-// Every byte string of one to three bytes against the definition of UTF-8, written down differently.
+// Independent reference implementation of UTF-8 validation, compared with the real one on every string of 1
+// to 3 bytes.
 static bool is_utf8_by_decoding(const uint8_t *data, size_t size)
 {
     static const uint32_t lowest[] = {0, 1, 0x80, 0x800, 0x10000};
@@ -88,7 +89,7 @@ static void four_byte_characters_end_at_10ffff(void **state)
     }
 }
 
-static void text_has_a_size(void **state)
+static void text_size_is_limited(void **state)
 {
     (void)state;
     assert_true(name_is_text(bytes_of_text(""), 0));
@@ -160,18 +161,18 @@ static void patterns_have_stars_and_question_marks(void **state)
         {"*a*a*a*a*b", "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa", false},
     };
     for (size_t i = 0; i < COUNT_OF(CASES); i++)
-        assert_int_equal(name_fits(CASES[i].pattern, CASES[i].text), CASES[i].fits);
+        assert_int_equal(name_glob(CASES[i].pattern, CASES[i].text), CASES[i].fits);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(names_follow_the_pattern),
-        cmocka_unit_test(users_have_more_names),
+        cmocka_unit_test(user_names_allow_more_characters),
         cmocka_unit_test(names_have_63_characters_at_most),
         cmocka_unit_test(text_is_utf8_without_zero_bytes),
         cmocka_unit_test(four_byte_characters_end_at_10ffff),
-        cmocka_unit_test(text_has_a_size),
+        cmocka_unit_test(text_size_is_limited),
         cmocka_unit_test(job_names_are_split_and_joined),
         cmocka_unit_test(the_longest_job_name_fits),
         cmocka_unit_test(a_star_matches_all),

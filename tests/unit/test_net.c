@@ -18,7 +18,7 @@
 static struct support_feed feed;
 static struct udp udp;
 static struct tcp tcp;
-static struct address here; // port 0 of 127.0.0.1, then what was bound
+static struct address here; // the loopback address that the test listens on
 
 static int set_up(void **state)
 {
@@ -42,7 +42,7 @@ static int tear_down(void **state)
     return 0;
 }
 
-static int join_in(void)
+static int connect_client(void)
 {
     struct sockaddr_storage system;
     int client = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
@@ -94,41 +94,42 @@ static void a_datagram_of_a_family_without_socket_is_lost_quietly(void **state)
     assert_int_equal(udp.lost, 1);
 }
 
-static void a_datagram_that_this_machine_will_not_send_is_told(void **state)
+static void local_send_failure_is_reported(void **state)
 {
     (void)state;
-    struct address everybody;
-    assert_true(address_parse("255.255.255.255:5289", 0, &everybody)); // nobody asked to broadcast
-    udp_send(&udp, &everybody, bytes_of("x", 1));
-    assert_int_equal(feed.count, 0); // not from within
+    struct address broadcast;
+    // Sending fails because SO_BROADCAST is not set
+    assert_true(address_parse("255.255.255.255:5289", 0, &broadcast));
+    udp_send(&udp, &broadcast, bytes_of("x", 1));
+    assert_int_equal(feed.count, 0); // the failure is not reported synchronously
     support_feed_run(&feed, EVENT_UNSENT, 1);
-    assert_true(address_equal(&feed.events[0].is.unsent, &everybody));
+    assert_true(address_equal(&feed.events[0].is.unsent, &broadcast));
     for (int i = 0; i < 1000; i++)
-        udp_send(&udp, &everybody, bytes_of("x", 1));
+        udp_send(&udp, &broadcast, bytes_of("x", 1));
     support_feed_run(&feed, EVENT_UNSENT, 1 + UDP_UNSENT_COUNT_MAX);
-    support_feed_turn(&feed);
+    support_feed_poll(&feed);
     assert_int_equal(feed.count, 1 + UDP_UNSENT_COUNT_MAX);
     assert_int_equal(udp.lost, 1001);
 }
 
-static void both_ends_of_a_stream_hear_each_other(void **state)
+static void stream_carries_data_both_ways(void **state)
 {
     (void)state;
     tcp_start(&tcp);
     tcp_connect(&tcp, 1, &here);
-    tcp_send(&tcp, 1, bytes_of("hello", 5)); // before it is through: it waits
+    tcp_send(&tcp, 1, bytes_of("hello", 5)); // queued until the connection is established
     support_feed_run(&feed, EVENT_STREAM_OPENED, 2);
     support_feed_run(&feed, EVENT_STREAM_BYTES, 1);
-    const struct event *heard = &feed.events[support_feed_find(&feed, EVENT_STREAM_BYTES, 0)];
-    assert_true(heard->is.stream.accepted);
-    assert_int_equal(heard->is.stream.stream % 2, 0);
-    assert_memory_equal(feed.data[heard - feed.events].data, "hello", 5);
-    tcp_send(&tcp, heard->is.stream.stream, bytes_of("hi", 2));
+    const struct event *received = &feed.events[support_feed_find(&feed, EVENT_STREAM_BYTES, 0)];
+    assert_true(received->is.stream.accepted);
+    assert_int_equal(received->is.stream.stream % 2, 0);
+    assert_memory_equal(feed.data[received - feed.events].data, "hello", 5);
+    tcp_send(&tcp, received->is.stream.stream, bytes_of("hi", 2));
     support_feed_run(&feed, EVENT_STREAM_BYTES, 2);
     assert_int_equal(number_of(EVENT_STREAM_BYTES, 1), 1);
 }
 
-static void closing_sends_what_was_said_first(void **state)
+static void close_flushes_pending_data(void **state)
 {
     (void)state;
     static uint8_t data[1024 * 1024];
@@ -142,44 +143,44 @@ static void closing_sends_what_was_said_first(void **state)
     for (size_t i = 0; i < feed.count; i++)
         total += feed.events[i].kind == EVENT_STREAM_BYTES ? feed.data[i].size : 0;
     assert_int_equal(total, sizeof data);
-    assert_int_equal(number_of(EVENT_STREAM_CLOSED, 0) % 2, 0); // only the other end is told
-    support_feed_turn(&feed);
+    assert_int_equal(number_of(EVENT_STREAM_CLOSED, 0) % 2, 0); // only the accepting end gets an event
+    support_feed_poll(&feed);
     assert_int_equal(tcp.stream_count, 0);
 }
 
-static void a_connection_that_is_refused_is_told(void **state)
+static void refused_connection_is_reported(void **state)
 {
     (void)state;
     struct address nowhere = here;
     nowhere.port = 1;
     tcp_connect(&tcp, 7, &nowhere);
-    assert_int_equal(feed.count, 0); // never from within the call
+    assert_int_equal(feed.count, 0); // the failure is not reported synchronously
     support_feed_run(&feed, EVENT_STREAM_CLOSED, 1);
     assert_int_equal(number_of(EVENT_STREAM_CLOSED, 0), 7);
 }
 
-static void who_knocks_before_the_start_is_let_in_later(void **state)
+static void early_connection_is_accepted_after_start(void **state)
 {
     (void)state;
-    int client = join_in();
+    int client = connect_client();
     for (int turn = 0; turn < 5; turn++)
-        support_feed_turn(&feed);
+        support_feed_poll(&feed);
     assert_int_equal(feed.count, 0);
     tcp_start(&tcp);
     support_feed_run(&feed, EVENT_STREAM_OPENED, 1);
     close(client);
 }
 
-static void who_calls_leaves_room_for_our_own_calls(void **state)
+static void incoming_limit_leaves_slots_for_outgoing(void **state)
 {
     (void)state;
     int clients[LIMIT_ACCEPTED_STREAM_COUNT_MAX + 1];
     tcp_start(&tcp);
     for (size_t i = 0; i < LIMIT_ACCEPTED_STREAM_COUNT_MAX; i++) {
-        clients[i] = join_in();
+        clients[i] = connect_client();
         support_feed_run(&feed, EVENT_STREAM_OPENED, i + 1);
     }
-    clients[LIMIT_ACCEPTED_STREAM_COUNT_MAX] = join_in();
+    clients[LIMIT_ACCEPTED_STREAM_COUNT_MAX] = connect_client();
     while (tcp.refused == 0)
         uv_run(&feed.loop, UV_RUN_ONCE);
     assert_true(is_closed(clients[LIMIT_ACCEPTED_STREAM_COUNT_MAX]));
@@ -194,7 +195,7 @@ static void a_peer_that_does_not_read_is_cut_off(void **state)
     (void)state;
     static const uint8_t data[LIMIT_STREAM_FRAME_SIZE_MAX];
     tcp_start(&tcp);
-    int client = join_in();
+    int client = connect_client();
     support_feed_run(&feed, EVENT_STREAM_OPENED, 1);
     for (int i = 0; i < 200; i++) // 12 MiB
         tcp_send(&tcp, number_of(EVENT_STREAM_OPENED, 0), bytes_of(data, sizeof data));
@@ -216,21 +217,21 @@ static size_t count_queued(void)
     return total;
 }
 
-static void a_stream_whose_peer_reads_nothing_closes_all_the_same(void **state)
+static void close_times_out_if_peer_does_not_read(void **state)
 {
     (void)state;
     static const uint8_t data[LIMIT_STREAM_FRAME_SIZE_MAX];
     tcp_start(&tcp);
-    int client = join_in();
+    int client = connect_client();
     support_feed_run(&feed, EVENT_STREAM_OPENED, 1);
-    while (count_queued() == 0) // until the kernel takes no more
+    while (count_queued() == 0) // fill the kernel's send buffer
         tcp_send(&tcp, number_of(EVENT_STREAM_OPENED, 0), bytes_of(data, sizeof data));
     tcp_finish(&tcp, number_of(EVENT_STREAM_OPENED, 0));
     tcp_tick(&tcp, clock_now_ms());
-    support_feed_turn(&feed);
+    support_feed_poll(&feed);
     assert_int_equal(tcp.stream_count, 1);
     tcp_tick(&tcp, clock_now_ms() + TCP_CLOSE_MS);
-    support_feed_turn(&feed);
+    support_feed_poll(&feed);
     assert_int_equal(tcp.stream_count, 0);
     assert_int_equal(support_feed_count(&feed, EVENT_STREAM_CLOSED), 0);
     close(client);
@@ -244,7 +245,7 @@ static void an_address_in_use_is_an_error(void **state)
     assert_int_equal(udp_bind(&udp, &here), UV_EADDRINUSE);
 }
 
-static void ipv6_works_where_there_is_some(void **state)
+static void ipv6_works_if_available(void **state)
 {
     (void)state;
     struct address six;
@@ -264,7 +265,7 @@ static void ipv6_works_where_there_is_some(void **state)
     assert_true(address_equal(&event->is.datagram.from, &six));
 }
 
-static void addresses_survive_the_way_to_the_system_and_back(void **state)
+static void sockaddr_conversion_round_trips(void **state)
 {
     (void)state;
     static const char *const texts[] = {"127.0.0.1:1", "192.0.2.7:65535", "[::1]:5289", "[2001:db8::5]:80"};
@@ -291,17 +292,17 @@ int main(void)
         TEST(a_datagram_arrives_as_it_was_sent),
         TEST(a_datagram_that_is_too_large_is_dropped),
         TEST(a_datagram_of_a_family_without_socket_is_lost_quietly),
-        TEST(a_datagram_that_this_machine_will_not_send_is_told),
-        TEST(both_ends_of_a_stream_hear_each_other),
-        TEST(closing_sends_what_was_said_first),
-        TEST(a_connection_that_is_refused_is_told),
-        TEST(who_knocks_before_the_start_is_let_in_later),
-        TEST(who_calls_leaves_room_for_our_own_calls),
+        TEST(local_send_failure_is_reported),
+        TEST(stream_carries_data_both_ways),
+        TEST(close_flushes_pending_data),
+        TEST(refused_connection_is_reported),
+        TEST(early_connection_is_accepted_after_start),
+        TEST(incoming_limit_leaves_slots_for_outgoing),
         TEST(a_peer_that_does_not_read_is_cut_off),
-        TEST(a_stream_whose_peer_reads_nothing_closes_all_the_same),
+        TEST(close_times_out_if_peer_does_not_read),
         TEST(an_address_in_use_is_an_error),
-        TEST(ipv6_works_where_there_is_some),
-        TEST(addresses_survive_the_way_to_the_system_and_back),
+        TEST(ipv6_works_if_available),
+        TEST(sockaddr_conversion_round_trips),
     };
     signal(SIGPIPE, SIG_IGN);
     return cmocka_run_group_tests(tests, NULL, NULL);

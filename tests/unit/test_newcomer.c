@@ -1,5 +1,5 @@
-// test_newcomer.c - what a joining machine is shown, honest and bent: only what follows from its token
-// counts.
+// test_newcomer.c - tests that a joining node accepts only records that can be verified from its invite
+// token.
 #include "node/cli/agent/newcomer.h"
 #include "proto/parcel.h"
 #include "tests/unit/support_inviter.h"
@@ -13,11 +13,11 @@
 
 enum { GATEWAY = 150, CAMERA, SIZE_MAX_OF_TEST = 64 };
 
-// An honest conversation, as the joiner holds it afterwards.
+// The state after a successful join with an honest inviting node.
 static struct inviter inviter;
 static struct agent_keys gateway;
 static struct joiner joiner;
-static struct bytes records[SIZE_MAX_OF_TEST]; // views into the joiner's
+static struct bytes records[SIZE_MAX_OF_TEST]; // views into the joiner's record buffer
 static size_t record_count;
 
 static int setup(void **state)
@@ -25,8 +25,8 @@ static int setup(void **state)
     (void)state;
     inviter_init(&inviter, NULL);
     gateway = inviter_machine_keys(GATEWAY);
-    inviter_call(&inviter, &joiner, &gateway, "gateway");
-    if (inviter_talk(&inviter, &joiner) != JOINER_ADMITTED)
+    inviter_connect(&inviter, &joiner, &gateway, "gateway");
+    if (inviter_exchange(&inviter, &joiner) != JOINER_ADMITTED)
         return -1;
     record_count = 0;
     struct reader reader = reader_of(buffer_view(&joiner.records));
@@ -60,7 +60,7 @@ static struct newcomer_claim claim_of(const struct buffer *parcel)
                                    .records = buffer_view(parcel)};
 }
 
-static int judge(const struct newcomer_claim *claim)
+static int verify(const struct newcomer_claim *claim)
 {
     struct newcomer newcomer;
     int outcome = newcomer_init(&newcomer, claim);
@@ -69,16 +69,16 @@ static int judge(const struct newcomer_claim *claim)
     return outcome;
 }
 
-static int judge_records(void)
+static int verify_records(void)
 {
     struct buffer parcel = pack();
     struct newcomer_claim claim = claim_of(&parcel);
-    int outcome = judge(&claim);
+    int outcome = verify(&claim);
     buffer_deinit(&parcel);
     return outcome;
 }
 
-// The index of the n-th record of a kind.
+// Returns the index of the n-th record of the given kind.
 static size_t index_of(enum envelope_kind kind, size_t n)
 {
     for (size_t i = 0; i < record_count; i++)
@@ -95,11 +95,11 @@ static void drop_all(enum envelope_kind kind)
             records[i].size = 0;
 }
 
-static void what_an_honest_inviter_says_holds_in_any_order(void **state)
+static void valid_records_verify_in_any_order(void **state)
 {
     (void)state;
     uint64_t random = 5;
-    assert_int_equal(judge_records(), 0);
+    assert_int_equal(verify_records(), 0);
     for (size_t round = 0; round < 20; round++) {
         for (size_t i = record_count; i-- > 1;) {
             size_t other = (size_t)(support_random(&random) % (i + 1));
@@ -107,11 +107,11 @@ static void what_an_honest_inviter_says_holds_in_any_order(void **state)
             records[i] = records[other];
             records[other] = kept;
         }
-        assert_int_equal(judge_records(), 0);
+        assert_int_equal(verify_records(), 0);
     }
 }
 
-static void a_missing_piece_is_noticed(void **state)
+static void missing_record_is_detected(void **state)
 {
     (void)state;
     static const struct {
@@ -124,30 +124,30 @@ static void a_missing_piece_is_noticed(void **state)
                   {ENVELOPE_KEYS, NEWCOMER_OTHER_INVITER},
                   {ENVELOPE_NODE, NEWCOMER_NOT_ADMITTED},
                   {ENVELOPE_ALIVE, 0}};
-    struct bytes whole[SIZE_MAX_OF_TEST];
-    memcpy(whole, records, sizeof whole);
+    struct bytes original[SIZE_MAX_OF_TEST];
+    memcpy(original, records, sizeof original);
     for (size_t i = 0; i < COUNT_OF(pieces); i++) {
         drop_all(pieces[i].kind);
-        assert_int_equal(judge_records(), pieces[i].outcome);
-        memcpy(records, whole, sizeof whole);
+        assert_int_equal(verify_records(), pieces[i].outcome);
+        memcpy(records, original, sizeof original);
     }
 }
 
-static void a_changed_bit_is_never_taken_for_the_original(void **state)
+static void flipped_bit_is_detected(void **state)
 {
     (void)state;
     for (size_t i = 0; i < record_count; i++) {
         struct bytes honest = records[i];
         for (size_t at = 0; at < honest.size; at += 7) {
-            struct buffer bent = {0};
-            buffer_add(&bent, honest.data, honest.size);
-            bent.data[at] ^= 4;
-            records[i] = buffer_view(&bent);
-            int outcome = judge_records();
-            // Without it, or as something unknown, the rest may still hold; then it did not matter.
+            struct buffer corrupt = {0};
+            buffer_add(&corrupt, honest.data, honest.size);
+            corrupt.data[at] ^= 4;
+            records[i] = buffer_view(&corrupt);
+            int outcome = verify_records();
+            // Verification may still succeed if the corrupted record is optional or now has an unknown kind.
             if (outcome == 0)
                 assert_true(honest.data[0] == ENVELOPE_ALIVE || at < ENVELOPE_HEADER_SIZE);
-            buffer_deinit(&bent);
+            buffer_deinit(&corrupt);
         }
         records[i] = honest;
     }
@@ -161,13 +161,13 @@ static void another_fleet_or_an_older_log_is_refused(void **state)
     struct newcomer_claim claim = claim_of(&parcel);
     claim.token = &token;
     token.fleet.hash.b[0] ^= 1;
-    assert_int_equal(judge(&claim), NEWCOMER_OTHER_FLEET);
+    assert_int_equal(verify(&claim), NEWCOMER_OTHER_FLEET);
     token = inviter.token;
     token.authority_number++;
-    assert_int_equal(judge(&claim), NEWCOMER_OLD_LOG);
+    assert_int_equal(verify(&claim), NEWCOMER_OLD_LOG);
     token = inviter.token;
     token.authority_head.b[5] ^= 1;
-    assert_int_equal(judge(&claim), NEWCOMER_OLD_LOG);
+    assert_int_equal(verify(&claim), NEWCOMER_OLD_LOG);
     buffer_deinit(&parcel);
 }
 
@@ -180,7 +180,7 @@ static void a_log_of_another_root_is_refused(void **state)
     struct authority_log_head head = authority_log_get_head(&inviter.trust.log);
     support_sign_entry(&mallory, 2, &head.id.hash, support_operator(SUPPORT_BOB, &all), &entry);
     records[record_count++] = buffer_view(&entry);
-    assert_int_equal(judge_records(), NEWCOMER_BAD_LOG);
+    assert_int_equal(verify_records(), NEWCOMER_BAD_LOG);
     buffer_deinit(&entry);
 }
 
@@ -192,31 +192,31 @@ static void another_inviter_or_token_is_refused(void **state)
     struct newcomer_claim claim = claim_of(&parcel);
     claim.token = &token;
     token.redeemer_key.b[0] ^= 1;
-    assert_int_equal(judge(&claim), NEWCOMER_OTHER_INVITER);
+    assert_int_equal(verify(&claim), NEWCOMER_OTHER_INVITER);
     token = inviter.token;
     token.seed[0] ^= 1;
-    assert_int_equal(judge(&claim), NEWCOMER_NOT_OUR_INVITE);
+    assert_int_equal(verify(&claim), NEWCOMER_NOT_OUR_INVITE);
     buffer_deinit(&parcel);
 }
 
-// Attack 13: an admission for somebody else shown to us, and ours shown to somebody else.
-static void an_admission_of_somebody_else_admits_nobody_here(void **state)
+// Attack 13: presenting another node's admission to this node, or this node's admission to another.
+static void admission_of_another_node_is_rejected(void **state)
 {
     (void)state;
     struct agent_keys camera = inviter_machine_keys(CAMERA);
     struct buffer parcel = pack();
     struct newcomer_claim claim = claim_of(&parcel);
     claim.node_key = agent_keys_node_key(&camera);
-    assert_int_equal(judge(&claim), NEWCOMER_NOT_ADMITTED);
+    assert_int_equal(verify(&claim), NEWCOMER_NOT_ADMITTED);
     claim = claim_of(&parcel);
-    claim.admission = inviter.node_record.id; // a record that holds, but admits another
-    assert_int_equal(judge(&claim), NEWCOMER_NOT_ADMITTED);
+    claim.admission = inviter.node_record.id; // a valid record that admits a different node
+    assert_int_equal(verify(&claim), NEWCOMER_NOT_ADMITTED);
     memset(&claim.admission, 7, sizeof claim.admission);
-    assert_int_equal(judge(&claim), NEWCOMER_NOT_ADMITTED);
+    assert_int_equal(verify(&claim), NEWCOMER_NOT_ADMITTED);
     buffer_deinit(&parcel);
 }
 
-static int judge_admission_by(const struct envelope_signer *signer, const struct invite *invite)
+static int verify_admission_by(const struct envelope_signer *signer, const struct invite *invite)
 {
     struct support_envelope invited = support_sign_invite(&inviter.alice, invite);
     struct admission admission = {.invite = invited.id.hash,
@@ -225,9 +225,9 @@ static int judge_admission_by(const struct envelope_signer *signer, const struct
                                   .weight = 100,
                                   .at_ms = SUPPORT_WALL_MS};
     struct support_envelope admitted = support_sign_admission(signer, &admission);
-    struct bytes whole[SIZE_MAX_OF_TEST];
+    struct bytes original[SIZE_MAX_OF_TEST];
     size_t count = record_count;
-    memcpy(whole, records, sizeof whole);
+    memcpy(original, records, sizeof original);
     drop_all(ENVELOPE_INVITE);
     drop_all(ENVELOPE_ADMISSION);
     records[record_count++] = buffer_view(&invited.bytes);
@@ -235,8 +235,8 @@ static int judge_admission_by(const struct envelope_signer *signer, const struct
     struct buffer parcel = pack();
     struct newcomer_claim claim = claim_of(&parcel);
     claim.admission = admitted.id;
-    int outcome = judge(&claim);
-    memcpy(records, whole, sizeof whole);
+    int outcome = verify(&claim);
+    memcpy(records, original, sizeof original);
     record_count = count;
     buffer_deinit(&parcel);
     support_envelope_deinit(&invited);
@@ -244,45 +244,45 @@ static int judge_admission_by(const struct envelope_signer *signer, const struct
     return outcome;
 }
 
-static void an_admission_signed_by_anybody_but_the_inviter_is_refused(void **state)
+static void admission_not_signed_by_the_inviter_is_rejected(void **state)
 {
     (void)state;
     struct invite invite = inviter_invite(&inviter);
     struct envelope_signer self = agent_keys_signer(&gateway);
     self.fleet = inviter.trust.fleet;
-    assert_int_equal(judge_admission_by(&inviter.node, &invite), 0);
-    assert_int_equal(judge_admission_by(&self, &invite), NEWCOMER_NOT_ADMITTED);
-    assert_int_equal(judge_admission_by(&inviter.alice, &invite), NEWCOMER_NOT_ADMITTED);
+    assert_int_equal(verify_admission_by(&inviter.node, &invite), 0);
+    assert_int_equal(verify_admission_by(&self, &invite), NEWCOMER_NOT_ADMITTED);
+    assert_int_equal(verify_admission_by(&inviter.alice, &invite), NEWCOMER_NOT_ADMITTED);
     invite.redeemer = node_id_of(&self.key);
-    assert_int_equal(judge_admission_by(&inviter.node, &invite), NEWCOMER_NOT_ADMITTED);
+    assert_int_equal(verify_admission_by(&inviter.node, &invite), NEWCOMER_NOT_ADMITTED);
 }
 
-static void an_invite_by_somebody_who_may_not_invite_is_refused(void **state)
+static void invite_by_unauthorized_signer_is_rejected(void **state)
 {
     (void)state;
     struct invite invite = inviter_invite(&inviter);
-    inviter.alice = support_signer(&inviter.trust.fleet, SUPPORT_BOB); // no operator
-    assert_int_equal(judge_admission_by(&inviter.node, &invite), NEWCOMER_NOT_ADMITTED);
+    inviter.alice = support_signer(&inviter.trust.fleet, SUPPORT_BOB); // Bob is not an operator
+    assert_int_equal(verify_admission_by(&inviter.node, &invite), NEWCOMER_NOT_ADMITTED);
 }
 
-static void the_word_of_a_member_counts_only_with_its_signature(void **state)
+static void alive_record_needs_a_valid_signature(void **state)
 {
     (void)state;
-    struct buffer bent = {0};
+    struct buffer corrupt = {0};
     size_t at = index_of(ENVELOPE_ALIVE, 0);
-    buffer_add(&bent, records[at].data, records[at].size);
-    bent.data[bent.size - 1] ^= 1;
-    records[at] = buffer_view(&bent);
-    assert_int_equal(judge_records(), NEWCOMER_FORGED);
-    buffer_deinit(&bent);
+    buffer_add(&corrupt, records[at].data, records[at].size);
+    corrupt.data[corrupt.size - 1] ^= 1;
+    records[at] = buffer_view(&corrupt);
+    assert_int_equal(verify_records(), NEWCOMER_FORGED);
+    buffer_deinit(&corrupt);
 }
 
-static void parcels_cut_anywhere_are_refused_or_lack_something(void **state)
+static void parcel_truncated_inside_a_record_is_malformed(void **state)
 {
     (void)state;
     struct buffer parcel = pack();
-    size_t whole = parcel.size;
-    for (size_t size = 0; size < whole; size++) {
+    size_t original = parcel.size;
+    for (size_t size = 0; size < original; size++) {
         struct newcomer_claim claim = claim_of(&parcel);
         claim.records.size = size;
         struct bytes record;
@@ -290,12 +290,12 @@ static void parcels_cut_anywhere_are_refused_or_lack_something(void **state)
         while (parcel_next(&reader, &record))
             ;
         if (!reader_is_done(&reader))
-            assert_int_equal(judge(&claim), NEWCOMER_MALFORMED);
+            assert_int_equal(verify(&claim), NEWCOMER_MALFORMED);
     }
     uint8_t huge[] = {0xff, 0xff, 0xff, 0x7f, 1};
     struct newcomer_claim claim = claim_of(&parcel);
     claim.records = bytes_of(huge, sizeof huge);
-    assert_int_equal(judge(&claim), NEWCOMER_MALFORMED);
+    assert_int_equal(verify(&claim), NEWCOMER_MALFORMED);
     buffer_deinit(&parcel);
 }
 
@@ -303,17 +303,17 @@ int main(void)
 {
 #define STORY(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
     const struct CMUnitTest tests[] = {
-        STORY(what_an_honest_inviter_says_holds_in_any_order),
-        STORY(a_missing_piece_is_noticed),
-        STORY(a_changed_bit_is_never_taken_for_the_original),
+        STORY(valid_records_verify_in_any_order),
+        STORY(missing_record_is_detected),
+        STORY(flipped_bit_is_detected),
         STORY(another_fleet_or_an_older_log_is_refused),
         STORY(a_log_of_another_root_is_refused),
         STORY(another_inviter_or_token_is_refused),
-        STORY(an_admission_of_somebody_else_admits_nobody_here),
-        STORY(an_admission_signed_by_anybody_but_the_inviter_is_refused),
-        STORY(an_invite_by_somebody_who_may_not_invite_is_refused),
-        STORY(the_word_of_a_member_counts_only_with_its_signature),
-        STORY(parcels_cut_anywhere_are_refused_or_lack_something),
+        STORY(admission_of_another_node_is_rejected),
+        STORY(admission_not_signed_by_the_inviter_is_rejected),
+        STORY(invite_by_unauthorized_signer_is_rejected),
+        STORY(alive_record_needs_a_valid_signature),
+        STORY(parcel_truncated_inside_a_record_is_malformed),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,4 +1,4 @@
-// test_noise.c - the handshake against public vectors, and everything that must make it fail.
+// test_noise.c - the Noise handshake: public test vectors and failure cases.
 #include "proto/noise.h"
 #include "tests/unit/vectors_noise.h"
 
@@ -48,7 +48,7 @@ static void stop_pair(struct pair *pair)
     noise_handshake_deinit(&pair->sides[1]);
 }
 
-// Message `index` from its writer to its reader, without payload.
+// Returns handshake message `index` with an empty payload.
 static struct buffer write_empty(struct pair *pair, int index)
 {
     struct buffer out = {0};
@@ -101,7 +101,7 @@ static void check_vector(const struct vector *vector)
     buffer_deinit(&prologue);
 }
 
-static void the_public_vectors_hold(void **state)
+static void public_vectors_match(void **state)
 {
     (void)state;
     check_vector(&bare);
@@ -122,8 +122,8 @@ static void both_sides_learn_each_others_identity(void **state)
     stop_pair(&pair);
 }
 
-// Message 1 of a caller who says or has something else than the listener does not open.
-static void expect_strangers(struct noise_handshake *caller, struct noise_handshake *listener)
+// Asserts that the listener cannot decrypt the caller's first message.
+static void expect_rejected(struct noise_handshake *caller, struct noise_handshake *listener)
 {
     struct buffer first = {0}, payload = {0};
     assert_int_equal(noise_handshake_write(caller, bytes_of_text("who is there?"), &first), 0);
@@ -133,26 +133,26 @@ static void expect_strangers(struct noise_handshake *caller, struct noise_handsh
     buffer_deinit(&payload);
 }
 
-static void another_prologue_does_not_open(void **state)
+static void different_prologue_is_rejected(void **state)
 {
     (void)state;
     struct pair pair;
     start_side(&pair.sides[0], true, bytes_of_text("fleet one"));
     start_side(&pair.sides[1], false, bytes_of_text("fleet two"));
-    expect_strangers(&pair.sides[0], &pair.sides[1]);
+    expect_rejected(&pair.sides[0], &pair.sides[1]);
     stop_pair(&pair);
 }
 
-static void without_the_shared_key_message_1_does_not_open(void **state)
+static void wrong_pre_shared_key_is_rejected(void **state)
 {
     (void)state;
     struct pair pair = start_pair(bytes_of_text("test"));
     pair.sides[0].shared[31] ^= 1;
-    expect_strangers(&pair.sides[0], &pair.sides[1]);
+    expect_rejected(&pair.sides[0], &pair.sides[1]);
     stop_pair(&pair);
 }
 
-// Flips one bit in message `index`.
+// Asserts that handshake message `index` is rejected when one bit is flipped.
 static void expect_flip_is_noticed(int index, size_t position)
 {
     struct pair pair = start_pair(bytes_of_text("test"));
@@ -178,7 +178,7 @@ static void a_flipped_bit_anywhere_is_noticed(void **state)
             expect_flip_is_noticed(index, position);
 }
 
-static void every_cut_of_every_message_is_refused(void **state)
+static void truncated_messages_are_rejected(void **state)
 {
     (void)state;
     static const size_t sizes[3] = {48, 96, 64};
@@ -221,7 +221,7 @@ static void keys_of_small_order_are_refused(void **state)
     }
 }
 
-static void speaking_out_of_turn_is_refused(void **state)
+static void out_of_turn_calls_are_rejected(void **state)
 {
     (void)state;
     struct pair pair = start_pair(bytes_of_text("test"));
@@ -229,7 +229,7 @@ static void speaking_out_of_turn_is_refused(void **state)
     assert_int_equal(noise_handshake_write(&pair.sides[1], bytes_of(NULL, 0), &out), NOISE_OUT_OF_TURN);
     assert_int_equal(noise_handshake_read(&pair.sides[0], bytes_of_text("x"), &out), NOISE_OUT_OF_TURN);
     for (int i = 0; i < 3; i++)
-        pass_empty(&pair, i); // asking too early did no harm
+        pass_empty(&pair, i); // the rejected calls did not damage the handshake
     assert_int_equal(noise_handshake_write(&pair.sides[1], bytes_of(NULL, 0), &out), NOISE_OUT_OF_TURN);
     assert_int_equal(out.size, 0);
     buffer_deinit(&out);
@@ -289,7 +289,7 @@ static void sealed_messages_open_once_and_in_order(void **state)
     buffer_deinit(&two);
 }
 
-static void the_last_number_is_never_used(void **state)
+static void maximum_nonce_is_never_used(void **state)
 {
     (void)state;
     struct noise_cipher cipher = {.nonce = UINT64_MAX};
@@ -305,18 +305,18 @@ static void the_last_number_is_never_used(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(the_public_vectors_hold),
+        cmocka_unit_test(public_vectors_match),
         cmocka_unit_test(both_sides_learn_each_others_identity),
-        cmocka_unit_test(another_prologue_does_not_open),
-        cmocka_unit_test(without_the_shared_key_message_1_does_not_open),
+        cmocka_unit_test(different_prologue_is_rejected),
+        cmocka_unit_test(wrong_pre_shared_key_is_rejected),
         cmocka_unit_test(a_flipped_bit_anywhere_is_noticed),
-        cmocka_unit_test(every_cut_of_every_message_is_refused),
+        cmocka_unit_test(truncated_messages_are_rejected),
         cmocka_unit_test(keys_of_small_order_are_refused),
-        cmocka_unit_test(speaking_out_of_turn_is_refused),
+        cmocka_unit_test(out_of_turn_calls_are_rejected),
         cmocka_unit_test(a_failed_handshake_stays_failed),
         cmocka_unit_test(oversized_messages_are_refused),
         cmocka_unit_test(sealed_messages_open_once_and_in_order),
-        cmocka_unit_test(the_last_number_is_never_used),
+        cmocka_unit_test(maximum_nonce_is_never_used),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

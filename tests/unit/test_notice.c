@@ -17,7 +17,7 @@ static void expect(enum effect_level level, bool for_journal, const char *text, 
     assert_memory_equal(line, expected, size);
 }
 
-static void the_journal_gets_levels_and_people_get_words(void **state)
+static void level_prefix_depends_on_journal(void **state)
 {
     (void)state;
     expect(EFFECT_ERROR, true, "disk full", "<3>disk full\n");
@@ -26,15 +26,15 @@ static void the_journal_gets_levels_and_people_get_words(void **state)
     expect(EFFECT_INFO, false, "listening", "listening\n");
 }
 
-static void a_text_cannot_start_a_line_or_steer_a_terminal(void **state)
+static void control_characters_are_escaped(void **state)
 {
     (void)state;
     expect(EFFECT_INFO, false, "a\nb\r\x1b[31m", "a\\x0ab\\x0d\\x1b[31m\n");
     expect(EFFECT_INFO, false, "\x7f", "\\x7f\n");
-    expect(EFFECT_INFO, false, "\xc2\x9b", "\\xc2\\x9b\n"); // CSI as one character
+    expect(EFFECT_INFO, false, "\xc2\x9b", "\\xc2\\x9b\n"); // the single-character CSI (U+009B)
 }
 
-static void other_languages_stay_and_broken_bytes_are_shown(void **state)
+static void utf8_is_kept_and_invalid_bytes_are_escaped(void **state)
 {
     (void)state;
     expect(EFFECT_INFO, false, "M\xc3\xbcller \xe2\x82\xac", "M\xc3\xbcller \xe2\x82\xac\n");
@@ -53,7 +53,7 @@ static void a_long_text_is_cut_to_one_line(void **state)
     assert_ptr_equal(memchr(line, '\n', size), line + size - 1);
 }
 
-// Standard error becomes a pipe that nobody reads; the caller reads it and puts the old one back.
+// State for redirecting standard error to an unread pipe and restoring it.
 struct stalled {
     int before, reader, writer;
 };
@@ -77,39 +77,39 @@ static void restore(const struct stalled *stalled)
     close(stalled->writer);
 }
 
-static void nobody_waits_for_who_reads_the_log(void **state)
+static void logging_never_blocks(void **state)
 {
     char text[4096] = "";
     const struct stalled stalled = stall();
-    const int count = 4096; // more lines than any pipe has room for by default
+    const int count = 4096; // more lines than fit in a default pipe buffer
     (void)state;
     for (int i = 0; i < count; i++)
-        notice_say(EFFECT_INFO, "%0100d", i);
+        notice_log(EFFECT_INFO, "%0100d", i);
     bool is_shared = fcntl(stalled.writer, F_GETFL) & O_NONBLOCK;
-    size_t heard = 0;
+    size_t received = 0;
     for (ssize_t size; (size = read(stalled.reader, text, 101)) > 0;)
-        heard += size == 101;
-    notice_say(EFFECT_INFO, "again");
+        received += size == 101;
+    notice_log(EFFECT_INFO, "again");
     ssize_t size = read(stalled.reader, text, sizeof text - 1);
     restore(&stalled);
-    assert_false(is_shared); // whoever shares the pipe with us may wait as before
-    assert_in_range(heard, 1, count - 1);
+    assert_false(is_shared); // other users of the pipe stay in blocking mode
+    assert_in_range(received, 1, count - 1);
     text[size > 0 ? size : 0] = '\0';
     char expected[200];
     snprintf(expected, sizeof expected,
-             "again\nwarning: %zu lines before this one were left out: nobody read the log\n",
-             (size_t)count - heard);
+             "again\nwarning: %zu earlier log lines were dropped because the log was not being read\n",
+             (size_t)count - received);
     assert_string_equal(text, expected);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(the_journal_gets_levels_and_people_get_words),
-        cmocka_unit_test(a_text_cannot_start_a_line_or_steer_a_terminal),
-        cmocka_unit_test(other_languages_stay_and_broken_bytes_are_shown),
+        cmocka_unit_test(level_prefix_depends_on_journal),
+        cmocka_unit_test(control_characters_are_escaped),
+        cmocka_unit_test(utf8_is_kept_and_invalid_bytes_are_escaped),
         cmocka_unit_test(a_long_text_is_cut_to_one_line),
-        cmocka_unit_test(nobody_waits_for_who_reads_the_log),
+        cmocka_unit_test(logging_never_blocks),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

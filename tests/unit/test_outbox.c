@@ -1,4 +1,4 @@
-// test_outbox.c - effects wait in order, each with memory of its own.
+// test_outbox.c - tests that the outbox keeps effects in order and copies their data.
 #include "node/core/self/outbox.h"
 #include "proto/address.h"
 #include "proto/arena.h"
@@ -11,7 +11,7 @@
 
 #include <cmocka.h>
 
-static void effects_come_out_as_they_went_in(void **state)
+static void effects_are_returned_in_fifo_order(void **state)
 {
     (void)state;
     struct outbox outbox = {0};
@@ -22,8 +22,8 @@ static void effects_come_out_as_they_went_in(void **state)
     outbox_notice(&outbox, EFFECT_WARNING, "%d of %d", 1, 2);
     outbox_datagram(&outbox, &to, bytes_of_text("ping"));
     outbox_frame(&outbox, &frame);
-    outbox_again(&outbox);
-    static const enum effect_kind order[] = {EFFECT_NOTICE, EFFECT_DATAGRAM, EFFECT_FRAME, EFFECT_AGAIN};
+    outbox_restart(&outbox);
+    static const enum effect_kind order[] = {EFFECT_NOTICE, EFFECT_DATAGRAM, EFFECT_FRAME, EFFECT_RESTART};
     for (size_t i = 0; i < COUNT_OF(order); i++) {
         assert_true(outbox_next(&outbox, &effect));
         assert_int_equal(effect.kind, order[i]);
@@ -31,12 +31,12 @@ static void effects_come_out_as_they_went_in(void **state)
             assert_string_equal(effect.is.notice.text, "1 of 2");
     }
     assert_false(outbox_next(&outbox, &effect));
-    outbox_exit(&outbox); // and again after it was empty
+    outbox_exit(&outbox); // the outbox is reusable after being drained
     assert_true(outbox_next(&outbox, &effect));
     outbox_deinit(&outbox);
 }
 
-static void an_effect_keeps_what_its_author_let_go_of(void **state)
+static void effect_copies_the_callers_data(void **state)
 {
     (void)state;
     struct outbox outbox = {0};
@@ -63,7 +63,7 @@ static void an_effect_keeps_what_its_author_let_go_of(void **state)
     outbox_deinit(&outbox);
 }
 
-static void writes_are_numbered_and_nothing_else_is(void **state)
+static void only_writes_get_tickets(void **state)
 {
     (void)state;
     struct outbox outbox = {0};
@@ -75,10 +75,10 @@ static void writes_are_numbered_and_nothing_else_is(void **state)
     assert_true(outbox_next(&outbox, &effect));
     assert_int_equal(effect.is.write.ticket, 1);
     assert_string_equal(effect.is.write.story.what, "started");
-    outbox_deinit(&outbox); // with effects that nobody took
+    outbox_deinit(&outbox); // must free the effects that were never consumed
 }
 
-static void a_reply_is_encoded_when_it_is_given(void **state)
+static void reply_is_encoded_when_queued(void **state)
 {
     (void)state;
     struct outbox outbox = {0};
@@ -103,10 +103,10 @@ static void a_reply_is_encoded_when_it_is_given(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(effects_come_out_as_they_went_in),
-        cmocka_unit_test(an_effect_keeps_what_its_author_let_go_of),
-        cmocka_unit_test(writes_are_numbered_and_nothing_else_is),
-        cmocka_unit_test(a_reply_is_encoded_when_it_is_given),
+        cmocka_unit_test(effects_are_returned_in_fifo_order),
+        cmocka_unit_test(effect_copies_the_callers_data),
+        cmocka_unit_test(only_writes_get_tickets),
+        cmocka_unit_test(reply_is_encoded_when_queued),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -16,7 +16,7 @@ static int kept_ends[8];
 static size_t kept_count;
 static const struct run_id run = {.b = {1}}, other_run = {.b = {2}};
 
-struct job { // the writing ends, and the runner's reading end of the first
+struct job { // write ends of stdout and stderr, and the runner's read end of stdout
     int out, err, kept;
     uint64_t taken;
 };
@@ -52,13 +52,13 @@ static struct job start(const struct run_id *id)
     return job;
 }
 
-static void say(int descriptor, const char *text)
+static void write_text(int descriptor, const char *text)
 {
     assert_int_equal(write(descriptor, text, strlen(text)), (ssize_t)strlen(text));
 }
 
-// As the runner does it.
-static void take_out(struct job *job, uint64_t until)
+// Consumes stdout up to offset `until`, as the runner does.
+static void consume(struct job *job, uint64_t until)
 {
     static uint8_t memory[OUTPUT_READ_SIZE];
     uint64_t taken[2] = {until, 0};
@@ -82,16 +82,16 @@ static size_t fill(int descriptor)
     return total;
 }
 
-static void both_streams_are_told_apart_and_the_end_comes_last(void **state)
+static void streams_are_distinguished_and_end_comes_last(void **state)
 {
     (void)state;
     struct job job = start(&run);
-    say(job.out, "hello");
+    write_text(job.out, "hello");
     support_feed_run(&feed, EVENT_OUTPUT, 1);
-    say(job.err, "trouble");
+    write_text(job.err, "trouble");
     support_feed_run(&feed, EVENT_OUTPUT, 2);
     close(job.out);
-    support_feed_turn(&feed);
+    support_feed_poll(&feed);
     assert_int_equal(feed.count, 2);
     close(job.err);
     support_feed_run(&feed, EVENT_OUTPUT, 3);
@@ -101,14 +101,14 @@ static void both_streams_are_told_apart_and_the_end_comes_last(void **state)
     assert_memory_equal(feed.data[1].data, "trouble", 7);
     assert_true(feed.events[2].is.output.end);
     assert_true(run_id_equal(&feed.events[2].is.output.run, &run));
-    assert_null(output.runs[run.b[0]]); // forgotten
+    assert_null(output.runs[run.b[0]]); // the run has been removed
 }
 
-static void what_was_said_before_the_end_is_not_lost(void **state)
+static void output_before_close_is_delivered(void **state)
 {
     (void)state;
     struct job job = start(&run);
-    say(job.out, "last words");
+    write_text(job.out, "last words");
     close(job.out);
     close(job.err);
     support_feed_run(&feed, EVENT_OUTPUT, 2);
@@ -117,7 +117,7 @@ static void what_was_said_before_the_end_is_not_lost(void **state)
     assert_true(feed.events[1].is.output.end);
 }
 
-static void a_read_is_never_larger_than_agreed(void **state)
+static void reads_are_limited_in_size(void **state)
 {
     (void)state;
     struct job job = start(&run);
@@ -128,23 +128,23 @@ static void a_read_is_never_larger_than_agreed(void **state)
     close(job.err);
     for (size_t i = 0; i < count; i++) {
         support_feed_run(&feed, EVENT_OUTPUT, i + 1);
-        const struct event_output *told = &feed.events[i].is.output;
-        assert_true(told->data.size <= OUTPUT_READ_SIZE);
-        total -= told->data.size;
-        take_out(&job, told->position + told->data.size);
+        const struct event_output *chunk = &feed.events[i].is.output;
+        assert_true(chunk->data.size <= OUTPUT_READ_SIZE);
+        total -= chunk->data.size;
+        consume(&job, chunk->position + chunk->data.size);
     }
     assert_int_equal(total, 0);
     assert_true(feed.events[count].is.output.end);
 }
 
-static void what_was_seen_is_still_there_for_the_next_process(void **state)
+static void reading_does_not_consume_the_pipe(void **state)
 {
     (void)state;
     char text[16];
     struct job job = start(&run);
-    say(job.out, "one ");
+    write_text(job.out, "one ");
     support_feed_run(&feed, EVENT_OUTPUT, 1);
-    say(job.out, "two");
+    write_text(job.out, "two");
     support_feed_run(&feed, EVENT_OUTPUT, 2);
     assert_int_equal(feed.events[1].is.output.position, 4);
     assert_memory_equal(feed.data[1].data, "two", 3);
@@ -154,27 +154,27 @@ static void what_was_seen_is_still_there_for_the_next_process(void **state)
     close(job.err);
 }
 
-static void nobody_looks_while_something_is_taken_out(void **state)
+static void held_run_is_not_read(void **state)
 {
     (void)state;
     struct job job = start(&run);
-    say(job.out, "first ");
+    write_text(job.out, "first ");
     support_feed_run(&feed, EVENT_OUTPUT, 1);
     output_hold(&output, &run);
-    say(job.out, "second");
+    write_text(job.out, "second");
     close(job.out);
     close(job.err);
     for (int turn = 0; turn < 5; turn++)
-        support_feed_turn(&feed);
+        support_feed_poll(&feed);
     assert_int_equal(feed.count, 1);
-    take_out(&job, 6);
+    consume(&job, 6);
     assert_int_equal(feed.count, 2 + 1);
     assert_int_equal(feed.events[1].is.output.position, 6);
     assert_memory_equal(feed.data[1].data, "second", 6);
     assert_true(feed.events[2].is.output.end);
 }
 
-static void what_is_adopted_is_counted_from_where_the_runner_says(void **state)
+static void adopted_run_resumes_at_runner_offset(void **state)
 {
     (void)state;
     int out[2], err[2];
@@ -182,7 +182,7 @@ static void what_is_adopted_is_counted_from_where_the_runner_says(void **state)
     assert_int_equal(pipe2(out, O_CLOEXEC | O_NONBLOCK), 0);
     assert_int_equal(pipe2(err, O_CLOEXEC | O_NONBLOCK), 0);
     const int ends[2] = {out[0], err[0]};
-    say(out[1], "more");
+    write_text(out[1], "more");
     output_add(&output, &run, ends, taken);
     support_feed_run(&feed, EVENT_OUTPUT, 1);
     assert_int_equal(feed.events[0].is.output.position, 100);
@@ -196,8 +196,8 @@ static void a_noisy_job_does_not_silence_a_quiet_one(void **state)
     struct job noisy = start(&run), quiet = start(&other_run);
     fcntl(noisy.out, F_SETPIPE_SZ, 1024 * 1024);
     fill(noisy.out);
-    say(quiet.out, "me too");
-    support_feed_turn(&feed);
+    write_text(quiet.out, "me too");
+    support_feed_poll(&feed);
     size_t heard = 0;
     for (size_t i = 0; i < feed.count; i++)
         heard += run_id_equal(&feed.events[i].is.output.run, &other_run);
@@ -214,10 +214,10 @@ static void while_paused_nothing_is_read_and_the_job_blocks(void **state)
     struct job job = start(&run);
     output_pause(&output, true);
     struct job late = start(&other_run); // starts paused
-    say(late.out, "x");
+    write_text(late.out, "x");
     fill(job.out);
     for (int turn = 0; turn < 5; turn++)
-        support_feed_turn(&feed);
+        support_feed_poll(&feed);
     assert_int_equal(feed.count, 0);
     assert_int_equal(write(job.out, "x", 1), -1);
     output_pause(&output, false);
@@ -228,21 +228,21 @@ static void while_paused_nothing_is_read_and_the_job_blocks(void **state)
     close(late.err);
 }
 
-static void a_removed_run_is_heard_no_more(void **state)
+static void removed_run_emits_no_events(void **state)
 {
     (void)state;
     struct job job = start(&run);
-    say(job.out, "too late");
+    write_text(job.out, "too late");
     output_remove(&output, &run);
-    output_remove(&output, &other_run); // unknown
-    support_feed_turn(&feed);
+    output_remove(&output, &other_run); // an unknown run is ignored
+    support_feed_poll(&feed);
     assert_int_equal(feed.count, 0);
-    assert_int_equal(write(job.err, "x", 1), -1); // nobody holds the reading end
+    assert_int_equal(write(job.err, "x", 1), -1); // the read end has been closed
     close(job.out);
     close(job.err);
 }
 
-static void removing_a_run_while_it_is_heard(struct support_feed *heard, const struct event *event)
+static void remove_run_on_event(struct support_feed *heard, const struct event *event)
 {
     (void)heard;
     output_remove(&output, &event->is.output.run);
@@ -252,11 +252,11 @@ static void a_run_may_be_removed_from_within_its_own_event(void **state)
 {
     (void)state;
     struct job job = start(&run);
-    feed.heard = removing_a_run_while_it_is_heard;
-    say(job.out, "a");
-    say(job.err, "b");
+    feed.on_event = remove_run_on_event;
+    write_text(job.out, "a");
+    write_text(job.err, "b");
     support_feed_run(&feed, EVENT_OUTPUT, 1);
-    support_feed_turn(&feed);
+    support_feed_poll(&feed);
     assert_int_equal(feed.count, 1);
     close(job.out);
     close(job.err);
@@ -267,7 +267,7 @@ static void the_same_run_given_again_replaces_its_pipes(void **state)
     (void)state;
     struct job before = start(&run);
     struct job after = start(&run);
-    say(after.out, "new");
+    write_text(after.out, "new");
     support_feed_run(&feed, EVENT_OUTPUT, 1);
     assert_int_equal(write(before.err, "x", 1), -1);
     close(before.out);
@@ -280,15 +280,15 @@ int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
     const struct CMUnitTest tests[] = {
-        TEST(both_streams_are_told_apart_and_the_end_comes_last),
-        TEST(what_was_said_before_the_end_is_not_lost),
-        TEST(a_read_is_never_larger_than_agreed),
-        TEST(what_was_seen_is_still_there_for_the_next_process),
-        TEST(nobody_looks_while_something_is_taken_out),
-        TEST(what_is_adopted_is_counted_from_where_the_runner_says),
+        TEST(streams_are_distinguished_and_end_comes_last),
+        TEST(output_before_close_is_delivered),
+        TEST(reads_are_limited_in_size),
+        TEST(reading_does_not_consume_the_pipe),
+        TEST(held_run_is_not_read),
+        TEST(adopted_run_resumes_at_runner_offset),
         TEST(a_noisy_job_does_not_silence_a_quiet_one),
         TEST(while_paused_nothing_is_read_and_the_job_blocks),
-        TEST(a_removed_run_is_heard_no_more),
+        TEST(removed_run_emits_no_events),
         TEST(a_run_may_be_removed_from_within_its_own_event),
         TEST(the_same_run_given_again_replaces_its_pipes),
     };

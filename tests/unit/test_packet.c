@@ -1,4 +1,4 @@
-// test_packet.c - the plain text of datagrams: every type comes back as it was, nothing bent is taken.
+// test_packet.c - gossip packet encoding: round trips of every type, and rejection of malformed packets.
 #include "proto/packet.h"
 
 #include <setjmp.h>
@@ -16,7 +16,7 @@ static struct packet_summary summary_of(uint8_t fill)
     return summary;
 }
 
-static struct packet through_the_wire(const struct packet *packet, struct buffer *wire)
+static struct packet round_trip(const struct packet *packet, struct buffer *wire)
 {
     struct packet back;
     buffer_clear(wire);
@@ -31,50 +31,50 @@ static void an_idle_ping_takes_13_bytes_and_its_ack_11(void **state)
     struct buffer wire = {0};
     struct packet_summary summary = summary_of(1);
     struct packet ping = {.type = PACKET_PING, .sequence = 7, .digest = packet_summary_digest(&summary)};
-    struct packet back = through_the_wire(&ping, &wire);
+    struct packet back = round_trip(&ping, &wire);
     assert_int_equal(wire.size, 13);
-    assert_false(back.whole);
+    assert_false(back.is_full);
     assert_int_equal(back.sequence, 7);
     assert_true(packet_fingerprint_equal(&back.digest, &ping.digest));
     struct packet ack = {.type = PACKET_ACK, .sequence = 7, .wall_ms = UINT64_C(0x7edcba987654)};
-    back = through_the_wire(&ack, &wire);
+    back = round_trip(&ack, &wire);
     assert_int_equal(wire.size, 11);
     assert_int_equal(back.wall_ms, UINT64_C(0x7edcba987654));
     assert_false(back.is_doubted);
     ack.is_doubted = true;
-    back = through_the_wire(&ack, &wire);
+    back = round_trip(&ack, &wire);
     assert_int_equal(back.wall_ms, UINT64_C(0x7edcba987654));
     assert_true(back.is_doubted);
     buffer_deinit(&wire);
 }
 
-static void a_whole_summary_comes_back(void **state)
+static void full_summary_round_trips(void **state)
 {
     (void)state;
     struct buffer wire = {0};
     static const enum packet_type types[] = {PACKET_PING, PACKET_ACK};
     for (size_t i = 0; i < COUNT_OF(types); i++) {
-        struct packet packet = {.type = types[i], .whole = true, .summary = summary_of(9)};
-        struct packet back = through_the_wire(&packet, &wire);
-        assert_true(back.whole);
+        struct packet packet = {.type = types[i], .is_full = true, .summary = summary_of(9)};
+        struct packet back = round_trip(&packet, &wire);
+        assert_true(back.is_full);
         assert_memory_equal(&back.summary, &packet.summary, sizeof back.summary);
     }
     buffer_deinit(&wire);
 }
 
-static void the_other_types_come_back(void **state)
+static void other_packet_types_round_trip(void **state)
 {
     (void)state;
     struct buffer wire = {0};
     struct packet ask = {.type = PACKET_ASK, .sequence = 3, .wait_ms = 700};
     memset(ask.target.b, 0xab, sizeof ask.target.b);
-    struct packet back = through_the_wire(&ask, &wire);
+    struct packet back = round_trip(&ask, &wire);
     assert_int_equal(back.wait_ms, 700);
     assert_true(node_id_equal(&back.target, &ask.target));
     static const enum packet_type types[] = {PACKET_RELAYED, PACKET_NACK, PACKET_NEWS};
     for (size_t i = 0; i < COUNT_OF(types); i++) {
         struct packet packet = {.type = types[i], .sequence = types[i] == PACKET_NEWS ? 0 : 77};
-        back = through_the_wire(&packet, &wire);
+        back = round_trip(&packet, &wire);
         assert_int_equal(back.type, types[i]);
         assert_int_equal(back.sequence, packet.sequence);
     }
@@ -89,7 +89,7 @@ static void items_come_back_in_order(void **state)
     packet_add_item(&items, 200, bytes_of_text(""));
     packet_add_item(&items, 3, bytes_of_text("third"));
     struct packet news = {.type = PACKET_NEWS, .items = buffer_view(&items)};
-    struct packet back = through_the_wire(&news, &wire);
+    struct packet back = round_trip(&news, &wire);
     struct packet_item item;
     assert_true(packet_next_item(&back.items, &item));
     assert_int_equal(item.class, 1);
@@ -109,26 +109,27 @@ static void the_largest_item_fits_beside_the_largest_header(void **state)
     static const uint8_t data[PACKET_ITEM_SIZE_MAX];
     struct buffer items = {0}, wire = {0};
     packet_add_item(&items, 1, bytes_of(data, sizeof data));
-    struct packet ack = {.type = PACKET_ACK, .whole = true, .items = buffer_view(&items)};
-    through_the_wire(&ack, &wire);
+    struct packet ack = {.type = PACKET_ACK, .is_full = true, .items = buffer_view(&items)};
+    round_trip(&ack, &wire);
     assert_int_equal(wire.size, PACKET_SIZE_MAX);
     assert_in_range(LIMIT_RUMOUR_RECORD_SIZE_MAX, 1, PACKET_ITEM_SIZE_MAX);
     buffer_deinit(&items);
     buffer_deinit(&wire);
 }
 
-static void a_packet_cut_anywhere_is_refused(void **state)
+static void truncated_packet_is_rejected(void **state)
 {
     (void)state;
     struct buffer items = {0}, wire = {0};
     packet_add_item(&items, 1, bytes_of_text("an item"));
     struct packet ack = {
-        .type = PACKET_ACK, .whole = true, .summary = summary_of(4), .items = buffer_view(&items)};
+        .type = PACKET_ACK, .is_full = true, .summary = summary_of(4), .items = buffer_view(&items)};
     packet_encode(&ack, &wire);
     struct packet back;
     size_t header_size = wire.size - items.size;
     for (size_t size = 0; size < wire.size; size++) {
-        int expected = size == header_size ? 0 : PACKET_MALFORMED; // cut between items is a whole packet
+        // A cut at an item boundary leaves a valid packet
+        int expected = size == header_size ? 0 : PACKET_MALFORMED;
         assert_int_equal(packet_decode(bytes_of(wire.data, size), &back), expected);
     }
     buffer_deinit(&items);
@@ -147,7 +148,7 @@ static void unknown_types_and_flags_are_refused(void **state)
         bool known =
             type >= PACKET_PING && type <= PACKET_NEWS && !(first & 0xe0) && (!whole || type <= PACKET_ACK);
         int expected = known ? 0 : PACKET_MALFORMED;
-        // what follows the header reads as empty items of class 0, if it is a multiple of three
+        // the six zero bytes after the header decode as two empty items of class 0
         size_t header = type == PACKET_PING   ? (whole ? 37 : 13)
                         : type == PACKET_ACK  ? (whole ? 43 : 11)
                         : type == PACKET_ASK  ? 23
@@ -188,11 +189,11 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(an_idle_ping_takes_13_bytes_and_its_ack_11),
-        cmocka_unit_test(a_whole_summary_comes_back),
-        cmocka_unit_test(the_other_types_come_back),
+        cmocka_unit_test(full_summary_round_trips),
+        cmocka_unit_test(other_packet_types_round_trip),
         cmocka_unit_test(items_come_back_in_order),
         cmocka_unit_test(the_largest_item_fits_beside_the_largest_header),
-        cmocka_unit_test(a_packet_cut_anywhere_is_refused),
+        cmocka_unit_test(truncated_packet_is_rejected),
         cmocka_unit_test(unknown_types_and_flags_are_refused),
         cmocka_unit_test(more_than_a_datagram_is_refused),
         cmocka_unit_test(every_field_of_a_summary_is_in_its_digest),

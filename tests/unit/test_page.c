@@ -1,4 +1,4 @@
-// test_page.c - a page holds nothing wider than it is, and nothing that a terminal would obey.
+// test_page.c - tests that a page truncates text to its width and escapes terminal control sequences.
 #include "node/cli/output/page.h"
 
 #include <setjmp.h>
@@ -13,7 +13,7 @@ static void check(struct page *page, const char *expected)
     page_deinit(page);
 }
 
-static void what_a_peer_says_moves_no_cursor(void **state)
+static void control_characters_are_escaped(void **state)
 {
     (void)state;
     struct page page = {.width = 80};
@@ -22,7 +22,7 @@ static void what_a_peer_says_moves_no_cursor(void **state)
     check(&page, "a\\x1b[2J\\n\\xff\n");
 }
 
-static void a_cut_leaves_whole_characters_and_the_columns_in_line(void **state)
+static void truncation_keeps_whole_characters_and_alignment(void **state)
 {
     (void)state;
     struct page page = {.width = 8};
@@ -33,7 +33,7 @@ static void a_cut_leaves_whole_characters_and_the_columns_in_line(void **state)
     check(&page, "\u65e5> abc>\n");
 }
 
-static void the_widest_column_gives_way(void **state)
+static void widest_column_shrinks_first(void **state)
 {
     (void)state;
     static const char *const HEADINGS[] = {"JOB", ">N"};
@@ -50,9 +50,9 @@ static void the_widest_column_gives_way(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(what_a_peer_says_moves_no_cursor),
-        cmocka_unit_test(a_cut_leaves_whole_characters_and_the_columns_in_line),
-        cmocka_unit_test(the_widest_column_gives_way),
+        cmocka_unit_test(control_characters_are_escaped),
+        cmocka_unit_test(truncation_keeps_whole_characters_and_alignment),
+        cmocka_unit_test(widest_column_shrinks_first),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,4 +1,4 @@
-// test_parts.c - numbers dressed as node ids, and which ways to spread a due time there are.
+// test_parts.c - tests the encoding of task numbers as node ids, and validation of fan-out options.
 #include "proto/parts.h"
 
 #include <setjmp.h>
@@ -8,7 +8,7 @@
 
 #include <cmocka.h>
 
-static void every_place_comes_back_from_its_target_and_they_sort_by_number(void **state)
+static void task_numbers_round_trip_and_sort_in_order(void **state)
 {
     (void)state;
     struct node_id before = {{0}};
@@ -21,7 +21,7 @@ static void every_place_comes_back_from_its_target_and_they_sort_by_number(void 
     }
 }
 
-static void what_only_looks_like_a_place_is_none(void **state)
+static void invalid_target_has_no_task_number(void **state)
 {
     (void)state;
     struct node_id targets[] = {
@@ -50,8 +50,8 @@ static void each_kind_has_its_own_options(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(every_place_comes_back_from_its_target_and_they_sort_by_number),
-        cmocka_unit_test(what_only_looks_like_a_place_is_none),
+        cmocka_unit_test(task_numbers_round_trip_and_sort_in_order),
+        cmocka_unit_test(invalid_target_has_no_task_number),
         cmocka_unit_test(each_kind_has_its_own_options),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

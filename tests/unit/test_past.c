@@ -1,4 +1,4 @@
-// test_past.c - schedules that are over: each due time they had gets its outcome, once.
+// test_past.c - tests retired schedules: each of their due times gets exactly one outcome.
 #include "node/core/intake/ask.h"
 #include "node/core/intake/intake.h"
 #include "node/core/intake/past.h"
@@ -15,8 +15,8 @@
 
 enum { OTHER = SUPPORT_NODE + 1, OVER = 60 };
 
-static struct support_room *const room = &support_room_fixture;
-static struct job *job; // every minute, until it is changed or deleted at minute OVER
+static struct support_room *const core = &support_room_fixture;
+static struct job *job; // runs every minute until it is edited or deleted at minute OVER
 
 static int64_t minute(int64_t number)
 {
@@ -35,40 +35,40 @@ static struct definition defined(void)
 static int set_up(void **state)
 {
     support_room_set_up(state);
-    support_room_wait(room, NULL);
+    support_room_wait(core, NULL);
     return 0;
 }
 
 static void follow(void)
 {
-    support_room_pass(room, minute(OVER + 1) - room->self.wall_ms);
-    past_follow(&room->intake, jobs_row(&room->jobs, "main/backup"), job);
+    support_room_advance(core, minute(OVER + 1) - core->self.wall_ms);
+    past_update(&core->intake, jobs_row(&core->jobs, "main/backup"), job);
 }
 
-// Somebody gives the job another schedule, which begins at minute OVER.
+// Defines the job as `before`, then replaces its schedule with one that starts at minute OVER.
 static void change(const struct definition *before)
 {
     struct definition after = defined();
     struct support_record record = {0};
-    job = support_room_job(room, before);
+    job = support_room_job(core, before);
     after.version = after.schedule_version = after.authority_number = 2;
     after.stamp = after.since = stamp_of_wall_ms(minute(OVER));
-    record.id = support_sign_definition(&room->paper.alice, &after, &record.envelope);
-    support_room_take(room, record);
+    record.id = support_sign_definition(&core->keys.alice, &after, &record.envelope);
+    support_room_add_record(core, record);
     follow();
 }
 
-static struct answer *look(void)
+static struct answer *start_query(void)
 {
-    support_room_pass(room, PAST_FIRST_MS);
-    past_tick(&room->intake);
-    return room->answers.count ? room->answers.items[0] : NULL;
+    support_room_advance(core, PAST_FIRST_MS);
+    past_tick(&core->intake);
+    return core->answers.count ? core->answers.items[0] : NULL;
 }
 
-static void is_verdict(size_t at, enum ledger_status status, int64_t first, int64_t last)
+static void assert_skip(size_t at, enum ledger_status status, int64_t first, int64_t last)
 {
-    assert_true(at < room->ledger.writer.verdict_count);
-    const struct ledger_verdict *verdict = &room->ledger.writer.verdicts[at];
+    assert_true(at < core->ledger.writer.verdict_count);
+    const struct ledger_verdict *verdict = &core->ledger.writer.verdicts[at];
     assert_int_equal(verdict->status, status);
     assert_int_equal(verdict->occurrence.schedule_version, 1);
     assert_int_equal(verdict->occurrence.due_ms, minute(first));
@@ -76,33 +76,34 @@ static void is_verdict(size_t at, enum ledger_status status, int64_t first, int6
     assert_int_equal(verdict->count, last - first + 1);
 }
 
-static void is_settled(size_t verdict_count)
+static void assert_settled(size_t verdict_count)
 {
-    assert_int_equal(room->ledger.writer.verdict_count, verdict_count);
-    assert_int_equal(room->ledger.writer.cursor_count, 1);
-    assert_int_equal(room->ledger.writer.cursors[0].decided_ms, minute(OVER));
-    assert_int_equal(room->intake.past.count, 0);
-    assert_int_equal(room->answers.count, 0);
+    assert_int_equal(core->ledger.writer.verdict_count, verdict_count);
+    assert_int_equal(core->ledger.writer.cursor_count, 1);
+    assert_int_equal(core->ledger.writer.cursors[0].decided_ms, minute(OVER));
+    assert_int_equal(core->intake.retired.count, 0);
+    assert_int_equal(core->answers.count, 0);
 }
 
-static void what_nobody_saw_to_was_missed(void **state)
+static void unhandled_due_times_are_recorded_as_missed(void **state)
 {
     (void)state;
     const struct definition definition = defined();
     change(&definition);
-    past_tick(&room->intake);
-    assert_int_equal(room->answers.count, 0); // an owner that is there sees to it itself
-    struct answer *answer = look();
-    assert_int_equal(support_room_next(room, EFFECT_QUERY)->is.query.kind, EFFECT_QUERY_DUE);
-    past_answered(&room->intake, answer); // this disk knows nothing: everybody is asked
-    assert_int_equal(room->ledger.writer.verdict_count, 0);
-    assert_non_null(support_room_next(room, EFFECT_QUERY));
-    past_answered(&room->intake, answer);
-    is_verdict(0, LEDGER_MISSED, 1, OVER);
-    is_settled(1);
+    past_tick(&core->intake);
+    // Wait first, because a live owner would handle the schedule itself
+    assert_int_equal(core->answers.count, 0);
+    struct answer *answer = start_query();
+    assert_int_equal(support_room_next(core, EFFECT_QUERY)->is.query.kind, EFFECT_QUERY_DUE);
+    past_answered(&core->intake, answer); // the local store has no records, so all nodes are queried
+    assert_int_equal(core->ledger.writer.verdict_count, 0);
+    assert_non_null(support_room_next(core, EFFECT_QUERY));
+    past_answered(&core->intake, answer);
+    assert_skip(0, LEDGER_MISSED, 1, OVER);
+    assert_settled(1);
 }
 
-static void a_schedule_that_was_decided_to_its_end_needs_nothing(void **state)
+static void fully_decided_schedule_needs_no_query(void **state)
 {
     (void)state;
     const struct definition definition = defined();
@@ -110,24 +111,25 @@ static void a_schedule_that_was_decided_to_its_end_needs_nothing(void **state)
     struct event_row row = {.kind = EVENT_ROW_CURSOR, .signer = {{1}}};
     row.is.cursor = (struct ledger_cursor){
         .job = "main/backup", .life = 1, .schedule_version = 1, .decided_ms = minute(OVER) - 1};
-    past_learn(&room->intake, &row); // by another node, and not of the end: it proves nothing
-    assert_int_equal(room->intake.past.items[0].decided_ms[0], SUPPORT_WALL_MS);
+    // Another node's cursor counts only if it reaches the end of the schedule
+    past_apply_cursor(&core->intake, &row);
+    assert_int_equal(core->intake.retired.items[0].decided_ms[0], SUPPORT_WALL_MS);
     row.is.cursor.decided_ms = minute(OVER);
-    past_learn(&room->intake, &row);
-    assert_null(look());
-    assert_int_equal(room->intake.past.count, 0);
+    past_apply_cursor(&core->intake, &row);
+    assert_null(start_query());
+    assert_int_equal(core->intake.retired.count, 0);
 }
 
-static void a_schedule_that_goes_on_is_not_over(void **state)
+static void current_schedule_is_not_retired(void **state)
 {
     (void)state;
     const struct definition definition = defined();
-    job = support_room_job(room, &definition);
+    job = support_room_job(core, &definition);
     follow();
-    assert_int_equal(room->intake.past.count, 0);
+    assert_int_equal(core->intake.retired.count, 0);
 }
 
-static void a_blackout_parts_what_was_missed(void **state)
+static void blackout_splits_the_missed_range(void **state)
 {
     (void)state;
     const struct definition_blackout blackout = {.from_ms = SUPPORT_WALL_MS + 10 * MINUTE_MS,
@@ -136,16 +138,16 @@ static void a_blackout_parts_what_was_missed(void **state)
     definition.blackouts = &blackout;
     definition.blackout_count = 1;
     change(&definition);
-    struct answer *answer = look();
-    past_answered(&room->intake, answer);
-    past_answered(&room->intake, answer);
-    is_verdict(0, LEDGER_MISSED, 1, 9);
-    is_verdict(1, LEDGER_SKIPPED, 10, 14);
-    is_verdict(2, LEDGER_MISSED, 15, OVER);
-    is_settled(3);
+    struct answer *answer = start_query();
+    past_answered(&core->intake, answer);
+    past_answered(&core->intake, answer);
+    assert_skip(0, LEDGER_MISSED, 1, 9);
+    assert_skip(1, LEDGER_SKIPPED, 10, 14);
+    assert_skip(2, LEDGER_MISSED, 15, OVER);
+    assert_settled(3);
 }
 
-// A claim by the other node of the due time of that minute, as its disk tells.
+// Returns a stored claim by `signer` for the due time at minute `due`.
 static struct event_row claim_by(const struct node_id *signer, int64_t due)
 {
     struct event_row row = {.kind = EVENT_ROW_CLAIM, .signer = *signer};
@@ -161,14 +163,14 @@ static struct event_row claim_by(const struct node_id *signer, int64_t due)
     return row;
 }
 
-static void what_somebody_tells_of_is_left_out_and_what_it_gave_up_is_closed(void **state)
+static void reported_runs_are_excluded_and_abandoned_claims_closed(void **state)
 {
     (void)state;
     const struct node_id other = {{1}};
     const struct definition definition = defined();
     change(&definition);
-    struct answer *answer = look();
-    past_answered(&room->intake, answer);
+    struct answer *answer = start_query();
+    past_answered(&core->intake, answer);
     const struct event_row given_up = claim_by(&other, 20), ran = claim_by(&other, 30);
     struct event_row result = {.kind = EVENT_ROW_RESULT, .signer = other};
     result.is.result = (struct ledger_result){.occurrence = ran.is.claim.occurrence,
@@ -180,74 +182,76 @@ static void what_somebody_tells_of_is_left_out_and_what_it_gave_up_is_closed(voi
     history_row(&answer->gather, &given_up, &other);
     history_row(&answer->gather, &ran, &other);
     history_row(&answer->gather, &result, &other);
-    past_answered(&room->intake, answer);
-    is_verdict(0, LEDGER_MISSED, 1, 19);
-    is_verdict(1, LEDGER_MISSED, 21, 29);
-    is_verdict(2, LEDGER_MISSED, 31, OVER);
-    is_verdict(3, LEDGER_LOST, 20, 20); // nobody knows that node
-    is_settled(4);
+    past_answered(&core->intake, answer);
+    assert_skip(0, LEDGER_MISSED, 1, 19);
+    assert_skip(1, LEDGER_MISSED, 21, 29);
+    assert_skip(2, LEDGER_MISSED, 31, OVER);
+    assert_skip(3, LEDGER_LOST, 20, 20); // the claiming node is unknown
+    assert_settled(4);
 }
 
-static void a_run_that_goes_on_is_waited_for(void **state)
+static void active_run_is_waited_for(void **state)
 {
     (void)state;
     const struct definition definition = defined();
-    const struct node_id other = support_room_meet(room, OTHER, NULL);
+    const struct node_id other = support_room_add_peer(core, OTHER, NULL);
     change(&definition);
-    room->intake.past.items[0].has_claims = true; // then it is for who saw it
-    struct answer *answer = look();
-    past_answered(&room->intake, answer);
+    core->intake.retired.items[0].has_claims = true; // a node that saw claims handles the schedule itself
+    struct answer *answer = start_query();
+    past_answered(&core->intake, answer);
     const struct event_row claim = claim_by(&other, 20);
     history_row(&answer->gather, &claim, &other);
     answer->live = base_copy(&(struct answer_live_run){.run = claim.is.claim.run}, sizeof *answer->live);
     answer->live_count = 1;
-    past_answered(&room->intake, answer);
-    assert_int_equal(room->ledger.writer.cursor_count, 0);
-    assert_int_equal(room->intake.past.count, 1);
-    support_room_pass(room, PAST_AGAIN_MS);
-    assert_non_null(look());
+    past_answered(&core->intake, answer);
+    assert_int_equal(core->ledger.writer.cursor_count, 0);
+    assert_int_equal(core->intake.retired.count, 1);
+    support_room_advance(core, PAST_RECHECK_MS);
+    assert_non_null(start_query());
 }
 
-static void a_deleted_job_has_missed_what_came_before_its_end(void **state)
+static void due_times_before_deletion_are_missed(void **state)
 {
     (void)state;
     const struct definition definition = defined();
-    job = support_room_job(room, &definition);
-    support_room_take(room, support_delete(&room->paper, &room->paper.alice, "backup", 2, OVER * MINUTE_MS));
+    job = support_room_job(core, &definition);
+    support_room_add_record(core,
+                            support_delete(&core->keys, &core->keys.alice, "backup", 2, OVER * MINUTE_MS));
     follow();
-    assert_true(room->intake.past.items[0].is_deleted);
-    struct answer *answer = look();
-    past_answered(&room->intake, answer);
-    past_answered(&room->intake, answer);
-    is_verdict(0, LEDGER_MISSED, 1, OVER);
+    assert_true(core->intake.retired.items[0].is_deleted);
+    struct answer *answer = start_query();
+    past_answered(&core->intake, answer);
+    past_answered(&core->intake, answer);
+    assert_skip(0, LEDGER_MISSED, 1, OVER);
     assert_non_null(
-        strstr(reason_text(room->ledger.writer.verdicts[0].reason).text, "before the job was deleted"));
-    is_settled(1);
+        strstr(reason_text(core->ledger.writer.verdicts[0].reason).text, "before the job was deleted"));
+    assert_settled(1);
 }
 
-static void who_is_not_first_waits_a_minute_for_each_before_it(void **state)
+static void node_waits_one_minute_per_higher_ranked_node(void **state)
 {
     (void)state;
     const struct definition definition = defined();
     struct owner_rank rank;
     size_t place = 0;
-    (void)support_room_meet(room, OTHER, NULL);
-    (void)support_room_meet(room, OTHER + 1, NULL);
+    (void)support_room_add_peer(core, OTHER, NULL);
+    (void)support_room_add_peer(core, OTHER + 1, NULL);
     change(&definition);
-    owner_rank(&room->jobs, job, NULL, 0, &rank);
-    while (!node_id_equal(&rank.nodes[place], &room->self.id))
+    owner_rank(&core->jobs, job, NULL, 0, &rank);
+    while (!node_id_equal(&rank.nodes[place], &core->self.id))
         place++;
-    assert_true(place > 0); // else this tests nothing
-    const uint64_t turn_ms = room->intake.past.items[0].noted_ms + place * PAST_NEXT_MS;
-    while (!look())
-        assert_true(room->self.now_ms < turn_ms + PAST_AGAIN_MS);
-    assert_true(room->self.now_ms >= turn_ms);
+    assert_true(place > 0); // otherwise the test would be vacuous
+    const uint64_t turn_ms = core->intake.retired.items[0].added_ms + place * PAST_NEXT_MS;
+    while (!start_query())
+        assert_true(core->self.now_ms < turn_ms + PAST_RECHECK_MS);
+    assert_true(core->self.now_ms >= turn_ms);
 }
 
 #define TEST(test) cmocka_unit_test_setup_teardown(test, set_up, support_room_tear_down)
 
-// Seed 1080004681: while clocks are disputed, what reaches into the future is gathered like all else.
-static void a_verdict_that_may_be_undone_settles_nothing(void **state)
+// Regression test for seed 1080004681. While clocks disagree, queries also return records that extend into
+// the future.
+static void revocable_skip_record_settles_nothing(void **state)
 {
     (void)state;
     const struct definition definition = defined();
@@ -259,73 +263,77 @@ static void a_verdict_that_may_be_undone_settles_nothing(void **state)
                                              .reason = "",
                                              .at_ms = minute(180)};
     change(&definition);
-    struct answer *answer = look();
-    past_answered(&room->intake, answer);
+    struct answer *answer = start_query();
+    past_answered(&core->intake, answer);
     history_row(&answer->gather, &row, &row.signer);
-    past_answered(&room->intake, answer);
-    is_verdict(0, LEDGER_MISSED, 1, OVER);
-    is_settled(1);
+    past_answered(&core->intake, answer);
+    assert_skip(0, LEDGER_MISSED, 1, OVER);
+    assert_settled(1);
 }
 
-// Seed 559: its own cursor was of a false time, and the verdict that led there is undone.
-static void what_was_decided_in_a_false_time_settles_nothing(void **state)
+// Regression test for seed 559. The node wrote its cursor while its clock was wrong, and the skip record
+// behind that cursor was revoked.
+static void cursor_from_a_wrong_clock_settles_nothing(void **state)
 {
     (void)state;
     const struct definition definition = defined();
-    struct event_row row = {.kind = EVENT_ROW_CURSOR, .signer = room->self.id};
+    struct event_row row = {.kind = EVENT_ROW_CURSOR, .signer = core->self.id};
     row.is.cursor = (struct ledger_cursor){
         .job = "main/backup", .life = 1, .schedule_version = 1, .decided_ms = minute(OVER + 660)};
-    job = support_room_job(room, &definition);
+    job = support_room_job(core, &definition);
     job->triggers[0].cursor.decided_ms = row.is.cursor.decided_ms;
-    support_room_take(room, support_delete(&room->paper, &room->paper.alice, "backup", 2, OVER * MINUTE_MS));
+    support_room_add_record(core,
+                            support_delete(&core->keys, &core->keys.alice, "backup", 2, OVER * MINUTE_MS));
     follow();
-    past_learn(&room->intake, &row);
-    struct answer *answer = look();
-    past_answered(&room->intake, answer);
-    assert_int_equal(room->answers.count, 1); // the others are asked
-    past_answered(&room->intake, answer);
-    is_verdict(0, LEDGER_MISSED, 1, OVER);
-    is_settled(1);
+    past_apply_cursor(&core->intake, &row);
+    struct answer *answer = start_query();
+    past_answered(&core->intake, answer);
+    assert_int_equal(core->answers.count, 1); // the other nodes are queried
+    past_answered(&core->intake, answer);
+    assert_skip(0, LEDGER_MISSED, 1, OVER);
+    assert_settled(1);
 }
 
-// Seed 69: its disk was put back to before that life began, and nobody passes on what is deleted.
-static void an_own_claim_of_a_life_that_is_unknown_here_is_closed(void **state)
+// Regression test for seed 69. The node's disk was restored to before the incarnation was created, and peers
+// do not replicate deleted definitions.
+static void own_claim_of_unknown_incarnation_is_closed(void **state)
 {
     (void)state;
     struct definition definition = defined();
-    struct event_row claim = claim_by(&room->self.id, 20);
+    struct event_row claim = claim_by(&core->self.id, 20);
     definition.spread = DEFINITION_SPREAD_ALL;
     claim.is.claim.occurrence.life = 3;
-    claim.is.claim.occurrence.target = room->self.id;
-    job = support_room_job(room, &definition);
-    support_room_take(room, support_delete(&room->paper, &room->paper.alice, "backup", 4, OVER * MINUTE_MS));
+    claim.is.claim.occurrence.target = core->self.id;
+    job = support_room_job(core, &definition);
+    support_room_add_record(core,
+                            support_delete(&core->keys, &core->keys.alice, "backup", 4, OVER * MINUTE_MS));
     follow();
-    struct answer *answer = look();
+    struct answer *answer = start_query();
     assert_false(answer->local);
-    history_row(&answer->gather, &claim, &room->self.id);
-    past_answered(&room->intake, answer);
-    is_verdict(0, LEDGER_LOST, 20, 20); // it may have run
-    assert_int_equal(room->ledger.writer.verdicts[0].occurrence.life, 3);
-    answer = look(); // the life that it knew
-    past_answered(&room->intake, answer);
-    past_answered(&room->intake, answer);
-    is_settled(0);
+    history_row(&answer->gather, &claim, &core->self.id);
+    past_answered(&core->intake, answer);
+    assert_skip(0, LEDGER_LOST, 20, 20); // lost rather than missed, because the run may have started
+    assert_int_equal(core->ledger.writer.verdicts[0].occurrence.life, 3);
+    answer = start_query(); // now the query for the known incarnation
+    past_answered(&core->intake, answer);
+    past_answered(&core->intake, answer);
+    assert_settled(0);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST(what_nobody_saw_to_was_missed),
-        TEST(a_schedule_that_was_decided_to_its_end_needs_nothing),
-        TEST(a_schedule_that_goes_on_is_not_over),
-        TEST(a_blackout_parts_what_was_missed),
-        TEST(what_somebody_tells_of_is_left_out_and_what_it_gave_up_is_closed),
-        TEST(a_run_that_goes_on_is_waited_for),
-        TEST(a_deleted_job_has_missed_what_came_before_its_end),
-        TEST(who_is_not_first_waits_a_minute_for_each_before_it),
-        TEST(what_was_decided_in_a_false_time_settles_nothing),
-        TEST(a_verdict_that_may_be_undone_settles_nothing),
-        TEST(an_own_claim_of_a_life_that_is_unknown_here_is_closed),
+        TEST(unhandled_due_times_are_recorded_as_missed),
+        TEST(fully_decided_schedule_needs_no_query),
+        TEST(current_schedule_is_not_retired),
+        TEST(blackout_splits_the_missed_range),
+        TEST(reported_runs_are_excluded_and_abandoned_claims_closed),
+        TEST(active_run_is_waited_for),
+        TEST(due_times_before_deletion_are_missed),
+        TEST(node_waits_one_minute_per_higher_ranked_node),
+        TEST(cursor_from_a_wrong_clock_settles_nothing),
+        TEST(revocable_skip_record_settles_nothing),
+        TEST(own_claim_of_unknown_incarnation_is_closed),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

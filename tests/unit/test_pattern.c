@@ -1,4 +1,5 @@
-// test_pattern.c - a text is found in a line however the output is cut.
+// test_pattern.c - tests that a pattern is found in a line of output wherever the output is split into
+// chunks.
 #include "node/core/run/pattern.h"
 
 #include <setjmp.h>
@@ -14,23 +15,24 @@ static void spell(unsigned number, unsigned base, char *out, size_t size)
     out[size] = 0;
 }
 
-// The first part goes to one process, and what that says it needs to the next.
+// Returns true if `text` is found when `output` is split at `cut` between two matchers, as after a process
+// restart. The second matcher starts at the offset that the first one reports.
 static bool is_found(const char *text, const char *output, size_t cut)
 {
     struct pattern *first = pattern_new(text), *next = pattern_new(text);
-    pattern_hear(first, 1, 0, bytes_of(output, cut));
+    pattern_feed(first, 1, 0, bytes_of(output, cut));
     uint64_t from = pattern_needs_from(first, 1);
     if (!first->is_seen)
-        pattern_hear(next, 1, from, bytes_of_text(output + from));
+        pattern_feed(next, 1, from, bytes_of_text(output + from));
     bool is_seen = first->is_seen || next->is_seen;
-    pattern_hear(first, 1, 0, bytes_of_text(output));
+    pattern_feed(first, 1, 0, bytes_of_text(output));
     assert_int_equal(first->is_seen, is_seen);
     pattern_free(first);
     pattern_free(next);
     return is_seen;
 }
 
-static void it_finds_what_strstr_finds_wherever_the_output_is_cut(void **state)
+static void matches_agree_with_strstr_for_every_split(void **state)
 {
     (void)state;
     char text[5], output[8];
@@ -42,15 +44,15 @@ static void it_finds_what_strstr_finds_wherever_the_output_is_cut(void **state)
     }
 }
 
-static void no_text_spans_two_streams_or_a_hole(void **state)
+static void match_does_not_span_streams_or_gaps(void **state)
 {
     (void)state;
     struct pattern *pattern = pattern_new("done");
-    pattern_hear(pattern, 1, 0, bytes_of_text("do"));
-    pattern_hear(pattern, 2, 0, bytes_of_text("ne do"));
-    pattern_hear(pattern, 1, 3, bytes_of_text("ne"));
+    pattern_feed(pattern, 1, 0, bytes_of_text("do"));
+    pattern_feed(pattern, 2, 0, bytes_of_text("ne do"));
+    pattern_feed(pattern, 1, 3, bytes_of_text("ne"));
     assert_false(pattern->is_seen);
-    pattern_hear(pattern, 2, 5, bytes_of_text("ne"));
+    pattern_feed(pattern, 2, 5, bytes_of_text("ne"));
     assert_true(pattern->is_seen);
     pattern_free(pattern);
 }
@@ -58,8 +60,8 @@ static void no_text_spans_two_streams_or_a_hole(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(it_finds_what_strstr_finds_wherever_the_output_is_cut),
-        cmocka_unit_test(no_text_spans_two_streams_or_a_hole),
+        cmocka_unit_test(matches_agree_with_strstr_for_every_split),
+        cmocka_unit_test(match_does_not_span_streams_or_gaps),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,4 +1,4 @@
-// test_probe.c - whom to ping, when to ask for help, when to give up.
+// test_probe.c - probe order, indirect probes and timeouts.
 #include "gossip/probe.h"
 
 #include <setjmp.h>
@@ -28,7 +28,7 @@ static struct address address_of(size_t number)
     return (struct address){.ip = {10, 0, 0, (uint8_t)number}, .ip_size = 4, .port = 5289};
 }
 
-// Node 0 is ourselves; all others are heard, with one address each.
+// Builds a member list in which node 0 is this node, and all others are confirmed and have one address.
 static struct world *world_new(size_t count)
 {
     static const uint8_t seed[RANDOM_SEED_SIZE] = {1};
@@ -45,7 +45,7 @@ static struct world *world_new(size_t count)
         node->addresses = base_copy(&address, sizeof address);
         node->address_count = 1;
         node->reached = address;
-        members_hear(&world->members, node, START_MS, true, START_MS);
+        members_confirm(&world->members, node, START_MS, true, START_MS);
     }
     probe_init(&world->probe, &world->members, &world->random, INTERVAL_MS, START_MS);
     return world;
@@ -76,7 +76,7 @@ static void start(struct world *world, size_t number)
                 NULL);
 }
 
-// The next action, which must be of this kind.
+// Pops the next action and asserts that it is of this kind.
 static struct probe_action expect(struct world *world, enum probe_action_kind kind)
 {
     struct probe_action action;
@@ -98,7 +98,7 @@ static bool ack(struct world *world, size_t from, uint32_t sequence)
     return probe_acked(&world->probe, &id, sequence, &success);
 }
 
-static void everybody_is_asked_once_in_each_round(void **state)
+static void each_member_is_probed_once_per_round(void **state)
 {
     (void)state;
     struct world *world = world_new(20);
@@ -110,7 +110,7 @@ static void everybody_is_asked_once_in_each_round(void **state)
             asked[ping.target.b[0] - 1]++;
             assert_true(ack(world, ping.target.b[0] - 1U, ping.sequence));
         }
-        assert_int_equal(asked[0], 0); // ourselves
+        assert_int_equal(asked[0], 0); // a node never probes itself
         for (size_t i = 1; i < world->count; i++)
             assert_int_equal(asked[i], 1);
     }
@@ -137,13 +137,13 @@ static void the_order_differs_from_round_to_round(void **state)
     world_free(world);
 }
 
-static void silence_brings_three_helpers_and_a_second_ping(void **state)
+static void timeout_asks_three_helpers_and_retries(void **state)
 {
     (void)state;
     struct world *world = world_new(10);
     start(world, 4);
     struct probe_action ping = expect(world, PROBE_PING);
-    tick_at(world, START_MS + INTERVAL_MS / 2); // nothing is known of the round trip
+    tick_at(world, START_MS + INTERVAL_MS / 2); // the default timeout, since there are no RTT samples
     bool is_helper[COUNT_MAX] = {false};
     for (size_t i = 0; i < PROBE_HELPER_COUNT; i++) {
         struct probe_action ask = expect(world, PROBE_ASK);
@@ -154,7 +154,7 @@ static void silence_brings_three_helpers_and_a_second_ping(void **state)
         is_helper[helper] = true;
     }
     assert_int_not_equal(expect(world, PROBE_PING).sequence,
-                         ping.sequence); // so it is known which one arrived
+                         ping.sequence); // distinct, so that the ack identifies the ping
     assert_int_equal(expect(world, PROBE_STREAM).sequence, ping.sequence);
     world_free(world);
 }
@@ -174,9 +174,9 @@ static void an_ack_over_a_stream_ends_the_probe(void **state)
     struct world *world = world_new(2);
     start(world, 1);
     struct probe_action ping = expect(world, PROBE_PING);
-    assert_false(stream_ack(world, 1, ping.sequence)); // nothing went over a stream yet
+    assert_false(stream_ack(world, 1, ping.sequence)); // no ping was sent over a stream yet
     tick_at(world, START_MS + INTERVAL_MS / 2);
-    assert_false(stream_ack(world, 0, ping.sequence)); // it was not asked
+    assert_false(stream_ack(world, 0, ping.sequence)); // node 0 is not the target
     assert_false(stream_ack(world, 1, ping.sequence + 1));
     assert_true(stream_ack(world, 1, ping.sequence));
     assert_false(probe_is_pending(&world->probe, &node_of(world, 1)->id));
@@ -198,11 +198,11 @@ static void an_ack_over_a_stream_counts_once_after_the_probe_failed(void **state
     world_free(world);
 }
 
-static void a_contact_goes_over_a_stream_where_its_target_was_heard_there(void **state)
+static void contact_is_repeated_over_a_stream_on_request(void **state)
 {
     (void)state;
     struct world *world = world_new(3);
-    probe_stream(&world->probe, &node_of(world, 2)->id, START_MS); // none under way: nothing
+    probe_stream(&world->probe, &node_of(world, 2)->id, START_MS); // has no effect without a pending probe
     probe_start(&world->probe, node_of(world, 2), PROBE_CONTACT, (struct probe_time){START_MS, 0}, NULL);
     uint32_t sequence = expect(world, PROBE_PING).sequence;
     probe_stream(&world->probe, &node_of(world, 2)->id, START_MS);
@@ -212,7 +212,7 @@ static void a_contact_goes_over_a_stream_where_its_target_was_heard_there(void *
     world_free(world);
 }
 
-static void a_known_peer_is_doubted_sooner(void **state)
+static void low_rtt_shortens_the_timeout(void **state)
 {
     (void)state;
     struct world *world = world_new(3);
@@ -245,27 +245,27 @@ static void a_probe_fails_within_one_interval_even_without_helpers(void **state)
     world_free(world);
 }
 
-static void a_contact_of_the_dead_is_one_ping_only(void **state)
+static void contact_of_dead_member_is_a_single_ping(void **state)
 {
     (void)state;
     struct world *world = world_new(5);
     probe_start(&world->probe, node_of(world, 2), PROBE_CONTACT, (struct probe_time){START_MS, 0}, NULL);
     expect(world, PROBE_PING);
-    world->probe.next_ms = UINT64_MAX; // no round meanwhile
+    world->probe.next_ms = UINT64_MAX; // disable round-robin probes
     tick_at(world, START_MS + INTERVAL_MS);
     assert_int_equal(expect(world, PROBE_FAILED).probe, PROBE_CONTACT);
     expect_nothing(world);
     world_free(world);
 }
 
-static void a_silent_contact_does_not_hold_up_a_check(void **state)
+static void unanswered_contact_does_not_block_a_check(void **state)
 {
     (void)state;
     struct world *world = world_new(5);
     probe_start(&world->probe, node_of(world, 2), PROBE_CONTACT, (struct probe_time){START_MS, 0}, NULL);
     uint32_t first = expect(world, PROBE_PING).sequence;
     world->now_ms = START_MS + PROBE_TIMEOUT_MS_MIN - 1;
-    start(world, 2); // it may still answer
+    start(world, 2); // ignored while the contact may still be answered
     expect_nothing(world);
     world->now_ms = START_MS + PROBE_TIMEOUT_MS_MIN;
     start(world, 2);
@@ -297,18 +297,20 @@ static void a_late_ack_still_ends_the_indirect_phase(void **state)
     struct probe_action ask = expect(world, PROBE_ASK);
     assert_true(ack(world, 2, ping.sequence));
     struct node_id target;
-    assert_false(probe_relayed(&world->probe, &ask.helper, ask.sequence, &target)); // over already
+    // The probe has already ended
+    assert_false(probe_relayed(&world->probe, &ask.helper, ask.sequence, &target));
     world_free(world);
 }
 
-static void a_relay_counts_only_from_who_was_asked(void **state)
+static void relayed_ack_is_accepted_only_from_helpers(void **state)
 {
     (void)state;
     struct world *world = world_new(10);
     start(world, 2);
     struct probe_action ping = expect(world, PROBE_PING), ask;
     struct node_id target, helper = {{0}};
-    assert_false(probe_relayed(&world->probe, &(struct node_id){{4}}, ping.sequence, &target)); // nobody yet
+    // No helper has been asked yet
+    assert_false(probe_relayed(&world->probe, &(struct node_id){{4}}, ping.sequence, &target));
     tick_at(world, START_MS + INTERVAL_MS / 2);
     bool was_asked[COUNT_MAX] = {false};
     while (probe_next(&world->probe, &ask)) {
@@ -325,7 +327,7 @@ static void a_relay_counts_only_from_who_was_asked(void **state)
     world_free(world);
 }
 
-static void suspicions_of_helpers_come_out_only_if_all_fails(void **state)
+static void helper_suspicions_are_used_only_on_failure(void **state)
 {
     (void)state;
     for (int answered = 0; answered < 2; answered++) {
@@ -371,12 +373,12 @@ static void the_second_ping_goes_to_the_next_address(void **state)
     assert_true(address_equal(&again.address, &addresses[1]));
     struct probe_success success;
     assert_true(probe_acked(&world->probe, &again.target, again.sequence, &success));
-    assert_true(address_equal(&success.pinged, &addresses[1])); // here it was reached
+    assert_true(address_equal(&success.pinged, &addresses[1])); // the address that answered
     world_free(world);
 }
 
-// Where datagrams come from may be more than the member knows of itself.
-static void the_second_ping_goes_to_where_it_last_spoke_from(void **state)
+// Behind NAT, a member's source address may not be among those that it advertises.
+static void retry_goes_to_the_last_source_address(void **state)
 {
     (void)state;
     struct world *world = world_new(2);
@@ -390,7 +392,7 @@ static void the_second_ping_goes_to_where_it_last_spoke_from(void **state)
     world_free(world);
 }
 
-static void a_large_ping_that_is_lost_is_told_from_a_slow_one(void **state)
+static void lost_large_ping_is_distinguished_from_a_slow_one(void **state)
 {
     (void)state;
     struct probe_success success;
@@ -398,11 +400,11 @@ static void a_large_ping_that_is_lost_is_told_from_a_slow_one(void **state)
         struct world *world = world_new(2);
         start(world, 1);
         struct probe_action ping = expect(world, PROBE_PING);
-        assert_false(ping.is_again);
-        probe_note_large(&world->probe, ping.sequence);
+        assert_false(ping.is_retry);
+        probe_mark_large(&world->probe, ping.sequence);
         tick_at(world, START_MS + INTERVAL_MS / 2);
         struct probe_action again = expect(world, PROBE_PING);
-        assert_true(again.is_again);
+        assert_true(again.is_retry);
         assert_true(
             probe_acked(&world->probe, &ping.target, is_lost ? again.sequence : ping.sequence, &success));
         assert_true(success.is_large_known);
@@ -411,7 +413,7 @@ static void a_large_ping_that_is_lost_is_told_from_a_slow_one(void **state)
     }
 }
 
-static void a_ping_that_could_not_leave_brings_helpers_at_once(void **state)
+static void send_error_starts_the_indirect_phase(void **state)
 {
     (void)state;
     struct world *world = world_new(5);
@@ -424,14 +426,14 @@ static void a_ping_that_could_not_leave_brings_helpers_at_once(void **state)
     world_free(world);
 }
 
-static void forgiving_forgets_what_is_under_way(void **state)
+static void cancel_all_drops_pending_probes(void **state)
 {
     (void)state;
     struct world *world = world_new(5);
     start(world, 2);
     start(world, 3);
     uint32_t sequence = expect(world, PROBE_PING).sequence;
-    probe_forgive(&world->probe, START_MS + 30000);
+    probe_cancel_all(&world->probe, START_MS + 30000);
     expect_nothing(world);
     assert_false(ack(world, 2, sequence));
     tick_at(world, START_MS + 30001);
@@ -439,8 +441,8 @@ static void forgiving_forgets_what_is_under_way(void **state)
     world_free(world);
 }
 
-// The answer may lie here unread.
-static void who_is_late_waits_anew_for_what_is_under_way(void **state)
+// After a local delay, the ack may already be waiting unread.
+static void local_delay_extends_pending_probes(void **state)
 {
     (void)state;
     struct world *world = world_new(5);
@@ -449,7 +451,7 @@ static void who_is_late_waits_anew_for_what_is_under_way(void **state)
     uint32_t sequence = expect(world, PROBE_PING).sequence;
     struct probe_action other = expect(world, PROBE_PING), ask;
     world->probe.next_ms = UINT64_MAX;
-    probe_excuse(&world->probe, START_MS + 5000);
+    probe_extend(&world->probe, START_MS + 5000);
     tick_at(world, START_MS + 5000);
     expect_nothing(world);
     assert_true(ack(world, 2, sequence));
@@ -459,7 +461,7 @@ static void who_is_late_waits_anew_for_what_is_under_way(void **state)
     world_free(world);
 }
 
-static void who_is_always_late_judges_all_the_same(void **state)
+static void constant_lag_still_detects_failure(void **state)
 {
     (void)state;
     struct world *world = world_new(2);
@@ -469,7 +471,7 @@ static void who_is_always_late_judges_all_the_same(void **state)
     while (probe_is_pending(&world->probe, &node_of(world, 1)->id) && now_ms < START_MS + 60000) {
         now_ms += INTERVAL_MS;
         probe_lag(&world->probe, 500, now_ms);
-        probe_excuse(&world->probe, now_ms);
+        probe_extend(&world->probe, now_ms);
         tick_at(world, now_ms);
     }
     assert_in_range(now_ms, START_MS + 5000, START_MS + 30000);
@@ -484,22 +486,22 @@ static void one_member_has_one_probe_at_a_time(void **state)
     start(world, 2);
     expect(world, PROBE_PING);
     expect_nothing(world);
-    start(world, 0); // nor do we ask ourselves
+    start(world, 0); // a node never probes itself
     expect_nothing(world);
     world_free(world);
 }
 
-static void a_newcomer_gets_a_place_in_the_present_round(void **state)
+static void new_member_is_probed_in_the_current_round(void **state)
 {
     (void)state;
     struct world *world = world_new(10);
-    tick_at(world, probe_deadline_ms(&world->probe)); // the round begins
+    tick_at(world, probe_deadline_ms(&world->probe)); // starts the round
     struct probe_action ping = expect(world, PROBE_PING);
     ack(world, ping.target.b[0] - 1U, ping.sequence);
     struct node_id id = id_of(30);
     struct members_node *node = members_add(&world->members, &id, START_MS);
     node->reached = address_of(30);
-    members_hear(&world->members, node, START_MS, true, START_MS);
+    members_confirm(&world->members, node, START_MS, true, START_MS);
     probe_insert(&world->probe, &id);
     bool was_asked = false;
     for (size_t turn = 0; turn < 9; turn++) {
@@ -515,29 +517,29 @@ static void a_newcomer_gets_a_place_in_the_present_round(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(everybody_is_asked_once_in_each_round),
+        cmocka_unit_test(each_member_is_probed_once_per_round),
         cmocka_unit_test(the_order_differs_from_round_to_round),
-        cmocka_unit_test(silence_brings_three_helpers_and_a_second_ping),
+        cmocka_unit_test(timeout_asks_three_helpers_and_retries),
         cmocka_unit_test(an_ack_over_a_stream_ends_the_probe),
         cmocka_unit_test(an_ack_over_a_stream_counts_once_after_the_probe_failed),
-        cmocka_unit_test(a_contact_goes_over_a_stream_where_its_target_was_heard_there),
-        cmocka_unit_test(a_known_peer_is_doubted_sooner),
+        cmocka_unit_test(contact_is_repeated_over_a_stream_on_request),
+        cmocka_unit_test(low_rtt_shortens_the_timeout),
         cmocka_unit_test(a_probe_fails_within_one_interval_even_without_helpers),
-        cmocka_unit_test(a_contact_of_the_dead_is_one_ping_only),
-        cmocka_unit_test(a_silent_contact_does_not_hold_up_a_check),
+        cmocka_unit_test(contact_of_dead_member_is_a_single_ping),
+        cmocka_unit_test(unanswered_contact_does_not_block_a_check),
         cmocka_unit_test(only_the_target_can_acknowledge_and_only_once),
         cmocka_unit_test(a_late_ack_still_ends_the_indirect_phase),
-        cmocka_unit_test(a_relay_counts_only_from_who_was_asked),
-        cmocka_unit_test(suspicions_of_helpers_come_out_only_if_all_fails),
+        cmocka_unit_test(relayed_ack_is_accepted_only_from_helpers),
+        cmocka_unit_test(helper_suspicions_are_used_only_on_failure),
         cmocka_unit_test(the_second_ping_goes_to_the_next_address),
-        cmocka_unit_test(the_second_ping_goes_to_where_it_last_spoke_from),
-        cmocka_unit_test(a_large_ping_that_is_lost_is_told_from_a_slow_one),
-        cmocka_unit_test(a_ping_that_could_not_leave_brings_helpers_at_once),
-        cmocka_unit_test(forgiving_forgets_what_is_under_way),
-        cmocka_unit_test(who_is_late_waits_anew_for_what_is_under_way),
-        cmocka_unit_test(who_is_always_late_judges_all_the_same),
+        cmocka_unit_test(retry_goes_to_the_last_source_address),
+        cmocka_unit_test(lost_large_ping_is_distinguished_from_a_slow_one),
+        cmocka_unit_test(send_error_starts_the_indirect_phase),
+        cmocka_unit_test(cancel_all_drops_pending_probes),
+        cmocka_unit_test(local_delay_extends_pending_probes),
+        cmocka_unit_test(constant_lag_still_detects_failure),
         cmocka_unit_test(one_member_has_one_probe_at_a_time),
-        cmocka_unit_test(a_newcomer_gets_a_place_in_the_present_round),
+        cmocka_unit_test(new_member_is_probed_in_the_current_round),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,4 +1,4 @@
-// test_processes.c - what was said to a run before it had a process.
+// test_processes.c - tests signals that are sent to a run before its process exists.
 #include "node/io/runner/exec/processes.h"
 
 #include <poll.h>
@@ -12,31 +12,31 @@
 
 #include "node/io/runner/exec/starters.h"
 
-// Its starter had taken it up and not forked yet, so there was nobody to kill.
-static void a_run_that_was_killed_while_it_was_being_started_dies(void **state)
+// The spawn thread had picked up the run but not forked yet, so there was no process to kill.
+static void run_killed_during_spawn_is_killed_after_fork(void **state)
 {
     (void)state;
     struct processes processes = {0};
     const struct processes_run killed = {.state = PROCESSES_KILLED, .output = -1, .errors = -1};
-    const struct starters_done done = {.is_started = true, .pid = fork()};
+    const struct starters_result done = {.is_started = true, .pid = fork()};
     int status = 0;
     if (done.pid == 0)
         _exit(pause());
     assert_int_equal(setpgid(done.pid, done.pid), 0);
     processes_started(&processes, processes_add(&processes, &killed), &done, 0);
-    kill(done.pid, SIGTERM); // comes too late
+    kill(done.pid, SIGTERM); // has no effect, because SIGKILL was already sent
     assert_int_equal(waitpid(done.pid, &status, 0), done.pid);
     assert_int_equal(WTERMSIG(status), SIGKILL);
     processes_deinit(&processes);
 }
 
-static void a_run_is_frozen_once_it_has_a_process_and_its_time_limit_stands_still(void **state)
+static void run_is_frozen_after_spawn_and_its_timeout_pauses(void **state)
 {
     (void)state;
     struct processes processes = {0};
     struct starters *starters = starters_open();
     struct spawn_pipes pipes;
-    struct starters_done done;
+    struct starters_result done;
     char program[] = "sleep", seconds[] = "1000", *const argv[] = {program, seconds, NULL};
     gid_t group = getegid();
     const struct account account = {.user = geteuid(), .group = group, .groups = &group, .home = "/"};
@@ -51,7 +51,7 @@ static void a_run_is_frozen_once_it_has_a_process_and_its_time_limit_stands_stil
     run->starting = starters_add(starters, &run->id, &request, &pipes);
     processes_signal(&processes, run, FRAME_STOP, PROCESSES_CANCELLED, 50);
     assert_int_equal(poll(&(struct pollfd){.fd = starters_ready(starters), .events = POLLIN}, 1, 60000), 1);
-    assert_true(starters_take(starters, &done));
+    assert_true(starters_pop(starters, &done));
     processes_started(&processes, run, &done, 100);
     assert_int_equal(waitpid(done.pid, &status, WUNTRACED), done.pid);
     assert_true(WIFSTOPPED(status));
@@ -76,8 +76,8 @@ static void a_run_is_frozen_once_it_has_a_process_and_its_time_limit_stands_stil
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_run_that_was_killed_while_it_was_being_started_dies),
-        cmocka_unit_test(a_run_is_frozen_once_it_has_a_process_and_its_time_limit_stands_still),
+        cmocka_unit_test(run_killed_during_spawn_is_killed_after_fork),
+        cmocka_unit_test(run_is_frozen_after_spawn_and_its_timeout_pauses),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

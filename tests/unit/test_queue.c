@@ -1,4 +1,5 @@
-// test_queue.c - what holds under all disciplines: rule by rule, then in random lives with books kept beside.
+// test_queue.c - invariants of the run queue under all disciplines, tested one by one and in random
+// simulations.
 #include "node/core/queue/queue.h"
 
 #include <setjmp.h>
@@ -10,7 +11,7 @@
 #include "node/core/queue/forecast.h"
 #include "tests/unit/support_queue.h"
 
-#define ADD(demand, now_ms, ...) support_queue_add(&queue, demand, (struct queue_wish){__VA_ARGS__}, now_ms)
+#define ADD(demand, now_ms, ...) support_queue_add(&queue, demand, (struct queue_params){__VA_ARGS__}, now_ms)
 #define LONG                     .length_ms = 60000
 #define FIRM                     LONG, .preemptible = DEFINITION_PREEMPTIBLE_NO
 
@@ -30,7 +31,7 @@ static void assert_move(uint64_t now_ms, enum queue_move move, const struct queu
     assert_ptr_equal(moved, entry);
 }
 
-// --- rule by rule ---
+// --- individual rules ---
 
 static void a_frozen_run_keeps_memory_and_named_resources(void **state)
 {
@@ -40,7 +41,7 @@ static void a_frozen_run_keeps_memory_and_named_resources(void **state)
     struct queue_entry *holder = ADD("cpu=2 memory=3K gpu=1", 0, LONG);
     assert_move(0, QUEUE_START, holder);
     const struct queue_entry *wants_gpu = ADD("gpu=1", 5, .length_ms = 1);
-    assert_move(5, QUEUE_NONE, NULL); // freezing would make no room
+    assert_move(5, QUEUE_NONE, NULL); // freezing the holder would not free the gpu
     struct queue_entry *quick = ADD("cpu=1 memory=1K", 10, .length_ms = 2);
     assert_move(10, QUEUE_FREEZE, holder);
     assert_int_equal(queue_list_used(&queue, used), 2);
@@ -48,14 +49,14 @@ static void a_frozen_run_keeps_memory_and_named_resources(void **state)
     assert_true(strcmp(used[1].name, "gpu") == 0 && used[1].amount == 1);
     assert_move(10, QUEUE_START, quick);
     queue_remove(&queue, quick);
-    assert_move(12, QUEUE_THAW, holder); // no slot is kept for the one before it
+    assert_move(12, QUEUE_THAW, holder); // the run waiting for the gpu reserves no slot
     assert_int_equal(queue_entry_spent_ms(holder, QUEUE_RUNNING, 20), 18);
     assert_int_equal(queue_entry_spent_ms(holder, QUEUE_FROZEN, 20), 2);
     queue_remove(&queue, holder);
     assert_move(20, QUEUE_START, wants_gpu);
 }
 
-static void only_who_needs_other_things_goes_past(void **state)
+static void only_runs_needing_other_resources_may_pass(void **state)
 {
     (void)state;
     support_queue_init(&queue, "slots=4 memory=4K", "fifo");
@@ -71,7 +72,7 @@ static void only_who_needs_other_things_goes_past(void **state)
     assert_move(0, QUEUE_START, small);
 }
 
-static void a_demand_beyond_the_capacity_takes_all_there_is(void **state)
+static void demand_is_clamped_to_capacity(void **state)
 {
     (void)state;
     support_queue_init(&queue, "slots=2", "weighted");
@@ -80,7 +81,7 @@ static void a_demand_beyond_the_capacity_takes_all_there_is(void **state)
     assert_move(0, QUEUE_NONE, NULL);
 }
 
-static void who_waits_for_cpu_freezes_only_what_has_some(void **state)
+static void cpu_demand_preempts_only_cpu_users(void **state)
 {
     (void)state;
     support_queue_init(&queue, "slots=4 cpu=1", "srtf");
@@ -104,7 +105,7 @@ static void adopted_runs_are_frozen_until_the_rest_fits(void **state)
     assert_move(0, QUEUE_NONE, NULL);
 }
 
-static void too_much_adopted_cpu_does_not_freeze_what_has_none(void **state)
+static void cpu_overcommit_does_not_freeze_runs_without_cpu(void **state)
 {
     (void)state;
     support_queue_init(&queue, "slots=4 cpu=1", "round-robin");
@@ -114,7 +115,7 @@ static void too_much_adopted_cpu_does_not_freeze_what_has_none(void **state)
     assert_int_equal(support_queue_settle(&queue, 0), 1);
 }
 
-static void a_hurried_run_goes_first_and_is_not_frozen_again(void **state)
+static void expedited_run_goes_first_and_is_not_frozen_again(void **state)
 {
     (void)state;
     support_queue_init(&queue, "slots=1", "round-robin:1s");
@@ -122,14 +123,14 @@ static void a_hurried_run_goes_first_and_is_not_frozen_again(void **state)
     ADD("", 0, LONG);
     support_queue_settle(&queue, 0);
     support_queue_settle(&queue, 1000);
-    queue_hurry(&queue, first);
+    queue_expedite(&queue, first);
     support_queue_choose(&queue, "round-robin:500ms", 1000);
     assert_move(1500, QUEUE_FREEZE, second);
     assert_move(1500, QUEUE_THAW, first);
     assert_move(50000, QUEUE_NONE, NULL);
 }
 
-static void another_discipline_orders_those_that_wait_anew(void **state)
+static void changing_discipline_reorders_waiting_runs(void **state)
 {
     (void)state;
     support_queue_init(&queue, "slots=2", "fifo");
@@ -140,8 +141,9 @@ static void another_discipline_orders_those_that_wait_anew(void **state)
     assert_move(0, QUEUE_START, first);
 }
 
-// More different demands wait for its gpu than are ever gone past, and a run that never ends is there too.
-static void a_frozen_run_goes_on_however_many_wait_for_what_it_holds(void **state)
+// More than QUEUE_PASS_COUNT_MAX different demands wait for the frozen run's gpu, while a non-preemptible run
+// holds the other slot.
+static void frozen_run_thaws_despite_many_waiting_for_its_gpu(void **state)
 {
     char demand[32];
     (void)state;
@@ -159,7 +161,7 @@ static void a_frozen_run_goes_on_however_many_wait_for_what_it_holds(void **stat
     assert_move(6, QUEUE_THAW, holder);
 }
 
-static void a_run_that_outruns_its_length_is_thought_to_take_twice_as_long(void **state)
+static void overrun_doubles_the_estimate(void **state)
 {
     static const uint64_t RAN_AND_LEFT_MS[][2] = {{0, 1000},    {999, 1},  {1000, 0},   {1350, 0},
                                                   {1351, 1349}, {2700, 0}, {2701, 2699}};
@@ -171,41 +173,42 @@ static void a_run_that_outruns_its_length_is_thought_to_take_twice_as_long(void 
         assert_int_equal(queue_entry_left_ms(entry, 70 + RAN_AND_LEFT_MS[i][0]), RAN_AND_LEFT_MS[i][1]);
 }
 
-static void srtf_sleeps_until_a_run_has_outrun_its_length_and_then_freezes_it(void **state)
+static void srtf_preempts_a_run_when_it_overruns(void **state)
 {
     (void)state;
     support_queue_init(&queue, "slots=1", "srtf");
-    const struct queue_entry *liar = ADD("", 0, .length_ms = 40000), *honest = ADD("", 0, .length_ms = 45000);
+    const struct queue_entry *overrunning = ADD("", 0, .length_ms = 40000),
+                             *accurate = ADD("", 0, .length_ms = 45000);
     assert_int_equal(support_queue_settle(&queue, 0), 1);
-    assert_int_equal(queue.look_ms, 50101);
-    assert_move(50101, QUEUE_FREEZE, liar);
-    assert_move(50101, QUEUE_START, honest);
+    assert_int_equal(queue.next_move_ms, 50101);
+    assert_move(50101, QUEUE_FREEZE, overrunning);
+    assert_move(50101, QUEUE_START, accurate);
 }
 
-// --- random lives ---
+// --- random simulations ---
 
 enum { RUN_COUNT_MAX = 64, KIND_COUNT = 5, PROCESSES = 2, GPU = 4 };
 
 static const char *const NAMES[KIND_COUNT] = {"slots", "cpu", "", "memory", "gpu"};
 static const char *const DISCIPLINES[] = {
     "fifo", "priority:10ms", "round-robin:10ms", "round-robin:30ms", "srtf", "priority", "sjf", "weighted"};
-enum { FAIR_COUNT = 4 }; // the first of them: these let nothing starve, even in a short life
+enum { FAIR_COUNT = 4 }; // the first this many DISCIPLINES prevent starvation even in a short run
 
-static struct life {
+static struct sim {
     uint64_t now_ms;
     int64_t capacity[KIND_COUNT];
     size_t count, freeze_count;
     struct run {
-        struct queue_entry *entry; // NULL: there is none
+        struct queue_entry *entry; // NULL if this array slot is unused
         enum queue_state state;
         int64_t demand[KIND_COUNT];
         uint64_t left_ms, foreseen_end_ms;
         bool is_firm;
     } runs[RUN_COUNT_MAX];
-} life;
+} sim;
 
 #define EACH_RUN(run)                                                                                        \
-    for (struct run *run = life.runs; run < life.runs + RUN_COUNT_MAX; run++)                                \
+    for (struct run *run = sim.runs; run < sim.runs + RUN_COUNT_MAX; run++)                                  \
         if (run->entry)
 
 static uint64_t random_state = 88172645463325252u;
@@ -229,57 +232,57 @@ static struct resources list_of(const int64_t amounts[KIND_COUNT], struct resour
     return list;
 }
 
-static void begin_life(const char *discipline)
+static void begin_sim(const char *discipline)
 {
     struct resources_item items[KIND_COUNT];
-    life = (struct life){.now_ms = 1, .capacity = {0, 4, 1024, 16, 2}};
-    life.capacity[0] = 1 + random_below(6);
-    const struct resources capacity = list_of(life.capacity, items);
+    sim = (struct sim){.now_ms = 1, .capacity = {0, 4, 1024, 16, 2}};
+    sim.capacity[0] = 1 + random_below(6);
+    const struct resources capacity = list_of(sim.capacity, items);
     queue_deinit(&queue);
     queue_init(&queue, &capacity);
-    support_queue_choose(&queue, discipline, life.now_ms);
+    support_queue_choose(&queue, discipline, sim.now_ms);
 }
 
-static struct run *let_come(const int64_t demand[KIND_COUNT], struct queue_wish wish)
+static struct run *add_run(const int64_t demand[KIND_COUNT], struct queue_params params)
 {
     struct resources_item items[KIND_COUNT];
     const struct resources list = list_of(demand, items);
-    struct run *run = life.runs;
+    struct run *run = sim.runs;
     while (run->entry)
         run++;
-    wish.came_ms = (int64_t)life.now_ms;
-    *run = (struct run){.entry = queue_add(&queue, &wish, &list, life.now_ms),
-                        .left_ms = random_below(4) ? wish.length_ms : 1 + random_below(400),
-                        .is_firm = wish.preemptible == DEFINITION_PREEMPTIBLE_NO};
+    params.due_ms = (int64_t)sim.now_ms;
+    *run = (struct run){.entry = queue_add(&queue, &params, &list, sim.now_ms),
+                        .left_ms = random_below(4) ? params.length_ms : 1 + random_below(400),
+                        .is_firm = params.preemptible == DEFINITION_PREEMPTIBLE_NO};
     memcpy(run->demand, demand, sizeof run->demand);
     run->entry->owner = run;
-    life.count++;
+    sim.count++;
     return run;
 }
 
-static void let_any_come(bool is_small)
+static void add_random_run(bool is_small)
 {
     int64_t demand[KIND_COUNT] = {1, 0, 1, 0, 0};
-    struct queue_wish wish = {.length_ms = 1 + random_below(60)};
-    wish.priority = (uint8_t)random_below(101);
-    wish.preemptible = (enum definition_preemptible)random_below(3);
+    struct queue_params params = {.length_ms = 1 + random_below(60)};
+    params.priority = (uint8_t)random_below(101);
+    params.preemptible = (enum definition_preemptible)random_below(3);
     for (int kind = 0; kind < KIND_COUNT; kind++)
         if (kind != PROCESSES && random_below(3) == 0)
-            demand[kind] = is_small ? kind != GPU : 1 + random_below(life.capacity[kind]);
-    if (life.count < RUN_COUNT_MAX)
-        let_come(demand, wish);
+            demand[kind] = is_small ? kind != GPU : 1 + random_below(sim.capacity[kind]);
+    if (sim.count < RUN_COUNT_MAX)
+        add_run(demand, params);
 }
 
-static void let_go(struct run *run)
+static void remove_run(struct run *run)
 {
     queue_remove(&queue, run->entry);
     run->entry = NULL;
-    life.count--;
+    sim.count--;
 }
 
 static int64_t free_of(int kind)
 {
-    int64_t free = life.capacity[kind];
+    int64_t free = sim.capacity[kind];
     EACH_RUN(run)
     {
         if (run->state == QUEUE_RUNNING || (run->state == QUEUE_FROZEN && kind >= PROCESSES))
@@ -299,116 +302,117 @@ static void check_move(enum queue_move move, struct run *run)
         assert_true(!run->demand[kind] || run->demand[kind] <= free_of(kind));
     run->state = move == QUEUE_FREEZE ? QUEUE_FROZEN : QUEUE_RUNNING;
     assert_int_equal(run->entry->state, run->state);
-    life.freeze_count += move == QUEUE_FREEZE;
+    sim.freeze_count += move == QUEUE_FREEZE;
 }
 
 static void make_moves(void)
 {
     struct queue_entry *entry;
     size_t count = 0;
-    for (enum queue_move move; (move = queue_next(&queue, life.now_ms, &entry));) {
+    for (enum queue_move move; (move = queue_next(&queue, sim.now_ms, &entry));) {
         assert_true(count++ < 4 * RUN_COUNT_MAX);
         check_move(move, entry->owner);
     }
     for (int kind = 0; kind < KIND_COUNT; kind++)
         assert_int_equal(queue.free.of[kind], free_of(kind));
-    assert_int_equal(queue.waiting_count + queue.frozen_count + queue.running_count, life.count);
-    assert_true(queue.running_count || !life.count); // no deadlock
-    assert_true(queue.look_ms > life.now_ms);
+    assert_int_equal(queue.waiting_count + queue.frozen_count + queue.running_count, sim.count);
+    assert_true(queue.running_count || !sim.count); // no deadlock
+    assert_true(queue.next_move_ms > sim.now_ms);
 }
 
-// Until something ends or the queue wants to look, but for no more than `most_ms`.
-static void pass_time(uint64_t most_ms)
+// Advances time to the next completion or queue deadline, by at most `max_ms`.
+static void pass_time(uint64_t max_ms)
 {
-    uint64_t span_ms = MIN_OF(most_ms, queue.look_ms - life.now_ms);
+    uint64_t span_ms = MIN_OF(max_ms, queue.next_move_ms - sim.now_ms);
     for (size_t i = 0; i < queue.running_count; i++)
         span_ms = MIN_OF(span_ms, ((struct run *)queue.running[i]->owner)->left_ms);
-    life.now_ms += span_ms;
-    if (life.now_ms < queue.look_ms && random_below(4) == 0) { // nothing is missed by not asking
-        queue.look_ms = 0;
-        assert_move(life.now_ms, QUEUE_NONE, NULL);
+    sim.now_ms += span_ms;
+    // Asking before the deadline must yield no move
+    if (sim.now_ms < queue.next_move_ms && random_below(4) == 0) {
+        queue.next_move_ms = 0;
+        assert_move(sim.now_ms, QUEUE_NONE, NULL);
     }
     EACH_RUN(run)
     {
         if (run->state != QUEUE_RUNNING || (run->left_ms -= span_ms))
             continue;
         if (run->foreseen_end_ms)
-            assert_int_equal(run->foreseen_end_ms, life.now_ms);
-        let_go(run);
+            assert_int_equal(run->foreseen_end_ms, sim.now_ms);
+        remove_run(run);
     }
 }
 
-static void meddle(void)
+static void perturb(void)
 {
-    struct run *run = &life.runs[random_below((int64_t)life.count + 1) % RUN_COUNT_MAX];
+    struct run *run = &sim.runs[random_below((int64_t)sim.count + 1) % RUN_COUNT_MAX];
     uint32_t what = random_below(16);
     if (what == 0) {
-        support_queue_choose(&queue, DISCIPLINES[random_below(COUNT_OF(DISCIPLINES))], life.now_ms);
+        support_queue_choose(&queue, DISCIPLINES[random_below(COUNT_OF(DISCIPLINES))], sim.now_ms);
     } else if (what == 1) {
-        life.capacity[PROCESSES] = random_below(2) ? 1024 : 1 + random_below(8);
-        queue_set_processes(&queue, (uint32_t)life.capacity[PROCESSES]);
+        sim.capacity[PROCESSES] = random_below(2) ? 1024 : 1 + random_below(8);
+        queue_set_processes(&queue, (uint32_t)sim.capacity[PROCESSES]);
     } else if (what < 4 && run->entry) {
-        let_go(run);
+        remove_run(run);
     } else if (what < 6 && run->entry && run->state == QUEUE_WAITING) {
-        queue_adopt(&queue, run->entry, random_below(200), life.now_ms);
+        queue_adopt(&queue, run->entry, random_below(200), sim.now_ms);
         run->state = QUEUE_RUNNING;
     } else if (what < 9 && run->entry && run->state == QUEUE_FROZEN) {
-        queue_hurry(&queue, run->entry);
+        queue_expedite(&queue, run->entry);
         run->is_firm = true;
     }
 }
 
-// From here on each run takes what the queue thinks it will.
-static void foresee(void)
+// Takes a forecast and gives each run its predicted duration, so that the predictions can be checked.
+static void predict(void)
 {
     struct forecast forecast;
-    forecast_init(&forecast, &queue, life.now_ms);
-    assert_int_equal(forecast.count, life.count);
+    forecast_init(&forecast, &queue, sim.now_ms);
+    assert_int_equal(forecast.count, sim.count);
     for (const struct forecast_item *item = forecast.items; item < forecast.items + forecast.count; item++) {
         struct run *run = item->entry->owner;
         assert_true(item->end_ms && item->behind != item->entry);
-        run->left_ms = queue_entry_left_ms(run->entry, life.now_ms);
+        run->left_ms = queue_entry_left_ms(run->entry, sim.now_ms);
         run->foreseen_end_ms = item->end_ms;
     }
     forecast_deinit(&forecast);
 }
 
-static void whatever_happens_nothing_is_given_twice_and_all_ends_as_foreseen(void **state)
+static void random_operations_never_overcommit_and_match_forecast(void **state)
 {
     size_t freeze_count = 0;
     (void)state;
     for (size_t i = 0; i < 600; i++) {
-        begin_life(DISCIPLINES[i % COUNT_OF(DISCIPLINES)]);
+        begin_sim(DISCIPLINES[i % COUNT_OF(DISCIPLINES)]);
         for (int step = 0; step < 100; step++) {
             for (uint32_t count = random_below(i % 5 ? 2 : 3); count; count--)
-                let_any_come(false);
-            meddle();
+                add_random_run(false);
+            perturb();
             make_moves();
             pass_time(random_below(40));
         }
-        for (foresee(); life.count; pass_time(100000))
+        for (predict(); sim.count; pass_time(100000))
             make_moves();
         assert_int_equal(queue.lane_count, 0);
-        freeze_count += life.freeze_count;
+        freeze_count += sim.freeze_count;
     }
     assert_true(freeze_count > 5000);
 }
 
-// Small ones keep coming, so that there is never a moment when all is free by itself.
+// Small runs keep arriving, so the whole capacity is never free unless the queue reserves it.
 static void a_large_demand_does_not_starve(void **state)
 {
     (void)state;
     for (size_t i = 0; i < 100; i++) {
-        begin_life(DISCIPLINES[i % FAIR_COUNT]);
-        const int64_t all[KIND_COUNT] = {life.capacity[0], 4, 1, i % 3 ? 0 : 16, 2};
+        begin_sim(DISCIPLINES[i % FAIR_COUNT]);
+        const int64_t all[KIND_COUNT] = {sim.capacity[0], 4, 1, i % 3 ? 0 : 16, 2};
         const struct run *large = NULL;
         for (int step = 0; !large || large->state == QUEUE_WAITING; step++) {
-            assert_true(life.now_ms < 10000);
+            assert_true(sim.now_ms < 10000);
             pass_time(step ? 100000 : 0);
-            while (life.count < 16)
-                let_any_come(true);
+            while (sim.count < 16)
+                add_random_run(true);
             if (step == 10)
-                large = let_come(all, (struct queue_wish){.length_ms = 10});
+                large = add_run(all, (struct queue_params){.length_ms = 10});
             make_moves();
         }
     }
@@ -419,17 +423,17 @@ int main(void)
 #define TEST(name) cmocka_unit_test_teardown(name, end_queue)
     const struct CMUnitTest tests[] = {
         TEST(a_frozen_run_keeps_memory_and_named_resources),
-        TEST(only_who_needs_other_things_goes_past),
-        TEST(a_demand_beyond_the_capacity_takes_all_there_is),
-        TEST(who_waits_for_cpu_freezes_only_what_has_some),
+        TEST(only_runs_needing_other_resources_may_pass),
+        TEST(demand_is_clamped_to_capacity),
+        TEST(cpu_demand_preempts_only_cpu_users),
         TEST(adopted_runs_are_frozen_until_the_rest_fits),
-        TEST(too_much_adopted_cpu_does_not_freeze_what_has_none),
-        TEST(a_hurried_run_goes_first_and_is_not_frozen_again),
-        TEST(another_discipline_orders_those_that_wait_anew),
-        TEST(a_frozen_run_goes_on_however_many_wait_for_what_it_holds),
-        TEST(a_run_that_outruns_its_length_is_thought_to_take_twice_as_long),
-        TEST(srtf_sleeps_until_a_run_has_outrun_its_length_and_then_freezes_it),
-        TEST(whatever_happens_nothing_is_given_twice_and_all_ends_as_foreseen),
+        TEST(cpu_overcommit_does_not_freeze_runs_without_cpu),
+        TEST(expedited_run_goes_first_and_is_not_frozen_again),
+        TEST(changing_discipline_reorders_waiting_runs),
+        TEST(frozen_run_thaws_despite_many_waiting_for_its_gpu),
+        TEST(overrun_doubles_the_estimate),
+        TEST(srtf_preempts_a_run_when_it_overruns),
+        TEST(random_operations_never_overcommit_and_match_forecast),
         TEST(a_large_demand_does_not_starve),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,4 +1,4 @@
-// test_random.c - the stream that all chance in gossip comes from.
+// test_random.c - the seeded random number generator of gossip.
 #include "gossip/random.h"
 
 #include <setjmp.h>
@@ -18,7 +18,7 @@ static void one_seed_gives_one_stream(void **state)
     assert_int_equal(random_u64(&random), UINT64_C(0x28bd8653e56a5d40));
     random_u64(&again);
     random_u64(&again);
-    for (size_t i = 0; i < 1000; i++) // far beyond one pool
+    for (size_t i = 0; i < 1000; i++) // enough to refill the pool many times
         assert_int_equal(random_u64(&random), random_u64(&again));
 }
 

@@ -1,4 +1,4 @@
-// test_reason.c - packing, reading and rendering of reasons, including malformed ones from peers.
+// test_reason.c - tests packing, reading and rendering of reasons, including malformed ones from peers.
 #include "proto/reason.h"
 
 #include <setjmp.h>
@@ -105,7 +105,7 @@ static void an_unknown_code_is_rendered_by_name(void **state)
                         "paused_again; the node is drained");
 }
 
-// The sanitizers check the accesses.
+// Relies on the sanitizers to detect invalid memory accesses.
 static void every_string_of_fragments_is_accepted(void **state)
 {
     (void)state;

@@ -1,4 +1,4 @@
-// test_reconcile.c - two sets find what they lack of each other, and what that costs.
+// test_reconcile.c - set reconciliation: correctness, traffic and malformed input.
 #include "crdt/reconcile.h"
 #include "crdt/reconcile_wire.h"
 #include "tests/unit/support_records.h"
@@ -42,7 +42,7 @@ static void set_sort(struct set *set)
     qsort(set->items, set->count, sizeof *set->items, item_order);
 }
 
-// `count` records of one year, in hybrid time.
+// Returns a set of `count` records with stamps spread over one year.
 static struct set set_of_a_year(size_t count)
 {
     struct set set = {base_alloc(count + 1, sizeof(struct reconcile_item)), count};
@@ -59,23 +59,24 @@ static struct reconcile_view view_of(const struct set *set)
     return (struct reconcile_view){set->items, set->count};
 }
 
-static void learn(struct set *set, const struct set *from, const struct record_queue *sent)
+static void receive(struct set *set, const struct set *from, const struct record_queue *sent)
 {
     set->items = base_resize(set->items, set->count + sent->count + 1, sizeof *set->items);
     for (size_t i = 0; i < sent->count; i++) {
         size_t k = 0;
         while (k < from->count && !hash_equal(&from->items[k].id, &sent->ids[i].hash))
             k++;
-        assert_true(k < from->count); // only what the sender has
+        assert_true(k < from->count); // the sender must have the record
         for (size_t other = 0; other < set->count; other++)
             if (hash_equal(&set->items[other].id, &sent->ids[i].hash))
-                fail_msg("sent what the other side has");
+                fail_msg("sent a record that the peer already has");
         set->items[set->count++] = from->items[k];
     }
 }
 
-// Runs a whole repair between sets that stand still; what each side would send is in lacks[side].
-static struct outcome converse(const struct set sets[2], struct record_queue lacks[2])
+// Runs a complete exchange between two unchanging sets. lacks[side] receives the ids that this side would
+// send.
+static struct outcome reconcile_sets(const struct set sets[2], struct record_queue lacks[2])
 {
     struct outcome outcome = {0};
     struct buffer message = {0}, answer = {0};
@@ -124,8 +125,8 @@ static void free_all(struct set sets[2], struct record_queue lacks[2])
 static void exchange(struct set sets[2], const struct record_queue lacks[2])
 {
     struct set before[2] = {copy_of(&sets[0]), copy_of(&sets[1])};
-    learn(&sets[0], &before[1], &lacks[1]);
-    learn(&sets[1], &before[0], &lacks[0]);
+    receive(&sets[0], &before[1], &lacks[1]);
+    receive(&sets[1], &before[0], &lacks[0]);
     free(before[0].items);
     free(before[1].items);
     set_sort(&sets[0]);
@@ -134,7 +135,7 @@ static void exchange(struct set sets[2], const struct record_queue lacks[2])
     assert_memory_equal(sets[0].items, sets[1].items, sets[0].count * sizeof *sets[0].items);
 }
 
-// --- what it finds -----------------------------------------------------------
+// --- correctness -------------------------------------------------------------
 
 static void random_sets_become_equal(void **state)
 {
@@ -152,28 +153,28 @@ static void random_sets_become_equal(void **state)
             remove_at(set, (size_t)(support_random(&seed) % set->count));
             missing++;
         }
-        converse(sets, lacks);
-        assert_true(lacks[0].count + lacks[1].count <= missing); // both may have lost the same one
+        reconcile_sets(sets, lacks);
+        assert_true(lacks[0].count + lacks[1].count <= missing); // both sides may have lost the same record
         exchange(sets, lacks);
         free_all(sets, lacks);
     }
 }
 
-static void records_of_one_stamp_are_told_apart_by_their_ids(void **state)
+static void equal_stamps_are_split_by_id(void **state)
 {
     (void)state;
     struct set sets[2] = {set_of_a_year(500), {0}};
     struct record_queue lacks[2] = {{0}};
     for (size_t i = 0; i < sets[0].count; i++) {
         sets[0].items[i].stamp = i < 400 ? 0 : UINT64_MAX;
-        if (i % 2) // long shared beginnings
+        if (i % 2) // give half of the ids a long common prefix
             memset(sets[0].items[i].id.b, 0, sizeof sets[0].items[i].id.b - 4);
     }
     set_sort(&sets[0]);
     sets[1] = copy_of(&sets[0]);
     for (size_t i = 0; i < 20; i++)
         remove_at(&sets[i % 2], (size_t)(support_random(&seed) % sets[i % 2].count));
-    converse(sets, lacks);
+    reconcile_sets(sets, lacks);
     exchange(sets, lacks);
     free_all(sets, lacks);
 }
@@ -183,7 +184,7 @@ static void an_empty_set_learns_everything_in_one_message(void **state)
     (void)state;
     struct set sets[2] = {set_of_a_year(0), set_of_a_year(3000)};
     struct record_queue lacks[2] = {{0}};
-    struct outcome outcome = converse(sets, lacks);
+    struct outcome outcome = reconcile_sets(sets, lacks);
     assert_int_equal(outcome.message_count, 1);
     assert_int_equal(lacks[1].count, 3000);
     exchange(sets, lacks);
@@ -195,7 +196,7 @@ static void a_full_set_finds_an_empty_one_in_two_messages(void **state)
     (void)state;
     struct set sets[2] = {set_of_a_year(3000), set_of_a_year(0)};
     struct record_queue lacks[2] = {{0}};
-    struct outcome outcome = converse(sets, lacks);
+    struct outcome outcome = reconcile_sets(sets, lacks);
     assert_int_equal(outcome.message_count, 2);
     assert_int_equal(lacks[0].count, 3000);
     exchange(sets, lacks);
@@ -223,7 +224,7 @@ static void messages_stay_within_a_frame_and_still_find_everything(void **state)
     struct record_queue lacks[2] = {{0}};
     sets[1].items = base_alloc(sets[0].count + 1, sizeof *sets[1].items);
     size_t kept = 0;
-    for (size_t i = 0; i < sets[0].count; i++) { // every fourth is on one side only
+    for (size_t i = 0; i < sets[0].count; i++) { // each side is missing a different quarter of the records
         struct reconcile_item item = sets[0].items[i];
         if (i % 4 != 1)
             sets[1].items[sets[1].count++] = item;
@@ -231,16 +232,17 @@ static void messages_stay_within_a_frame_and_still_find_everything(void **state)
             sets[0].items[kept++] = item;
     }
     sets[0].count = kept;
-    struct outcome outcome = converse(sets, lacks);
-    assert_true(outcome.largest_bytes > LIMIT_STREAM_FRAME_SIZE_MAX / 2); // the bound was at work
-    for (int side = 0; side < 2; side++) { // where a message was full, a record may be found twice
+    struct outcome outcome = reconcile_sets(sets, lacks);
+    // Shows that the size limit was reached
+    assert_true(outcome.largest_bytes > LIMIT_STREAM_FRAME_SIZE_MAX / 2);
+    for (int side = 0; side < 2; side++) { // a record may be found twice after a full message
         assert_true(lacks[side].count < 15000 + 150);
         assert_int_equal(distinct_count(&lacks[side]), 15000);
     }
     free_all(sets, lacks);
 }
 
-static void a_record_that_comes_in_the_middle_of_a_repair_does_no_harm(void **state)
+static void set_may_change_during_an_exchange(void **state)
 {
     (void)state;
     struct set sets[2] = {set_of_a_year(2000), {0}};
@@ -253,7 +255,8 @@ static void a_record_that_comes_in_the_middle_of_a_repair_does_no_harm(void **st
     reconcile_start(&view, 1, &message);
     int result = 0;
     for (int side = 1; result == 0; side = !side) {
-        remove_at(&sets[side], (size_t)(support_random(&seed) % sets[side].count)); // superseded meanwhile
+        // The set changes between messages
+        remove_at(&sets[side], (size_t)(support_random(&seed) % sets[side].count));
         view = view_of(&sets[side]);
         buffer_clear(&answer);
         result = reconcile_answer(&view, buffer_view(&message), &answer, &lacks[side]);
@@ -266,7 +269,7 @@ static void a_record_that_comes_in_the_middle_of_a_repair_does_no_harm(void **st
     free_all(sets, lacks);
 }
 
-// --- what it costs -----------------------------------------------------------
+// --- traffic -----------------------------------------------------------------
 
 static struct outcome cost_of(size_t count, size_t lost, bool is_newest, int loser)
 {
@@ -277,13 +280,13 @@ static struct outcome cost_of(size_t count, size_t lost, bool is_newest, int los
         struct set *set = &sets[loser < 0 ? (int)(i % 2) : loser];
         remove_at(set, is_newest ? set->count - 1 : (size_t)(support_random(&seed) % set->count));
     }
-    struct outcome outcome = converse(sets, lacks);
+    struct outcome outcome = reconcile_sets(sets, lacks);
     size_t found = lacks[0].count + lacks[1].count;
     if (found != lost)
         fail_msg("found %zu of %zu", found, lost);
     print_message("    %zu of %zu, %s, %s: %zu bytes in %zu messages\n", lost, count,
                   is_newest ? "newest" : "scattered",
-                  loser < 0 ? "both lack" : (loser ? "the other lacks" : "the starter lacks"),
+                  loser < 0 ? "missing on both" : (loser ? "missing on responder" : "missing on initiator"),
                   outcome.size_bytes, outcome.message_count);
     free_all(sets, lacks);
     return outcome;
@@ -330,7 +333,7 @@ static int answer_to(const struct set *set, struct bytes message)
     return result;
 }
 
-static void cut_messages_are_refused_unless_they_end_between_ranges(void **state)
+static void message_truncated_inside_a_range_is_rejected(void **state)
 {
     (void)state;
     struct set set = set_of_a_year(200), other = set_of_a_year(200);
@@ -341,7 +344,7 @@ static void cut_messages_are_refused_unless_they_end_between_ranges(void **state
     for (size_t size = 0; size < message.size; size++)
         refused += answer_to(&other, bytes_of(message.data, size)) == RECONCILE_MALFORMED;
     assert_true(refused > message.size - 40);
-    message.data[0] = 2; // another version
+    message.data[0] = 2; // unsupported version
     assert_int_equal(answer_to(&other, buffer_view(&message)), RECONCILE_MALFORMED);
     buffer_deinit(&message);
     free(set.items);
@@ -353,7 +356,7 @@ static void ranges_out_of_order_are_refused(void **state)
     (void)state;
     struct set set = set_of_a_year(100);
     uint8_t end_twice[] = {1, 0, 0, 0, 0, 0, 0, 0, 0, 63 << 2, 63 << 2};
-    uint8_t stands_still[] = {1, 0, 0, 0, 0, 0, 0, 0, 0, 0 << 2, 0};
+    uint8_t no_progress[] = {1, 0, 0, 0, 0, 0, 0, 0, 0, 0 << 2, 0};
     uint8_t overflows[] = {1, 0, 0, 0, 0, 0, 0, 0, 0, 60 << 2, 16};
     uint8_t long_number[] = {1,    0,    0,    0,    0,    0,    0,    0,    0,    0 << 2,
                              0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0x7f};
@@ -362,7 +365,7 @@ static void ranges_out_of_order_are_refused(void **state)
     uint8_t nothing[] = {1, 0, 0, 0, 0, 0, 0, 0, 0};
     uint8_t agreed[] = {1, 0, 0, 0, 0, 0, 0, 0, 0, 60 << 2, 15, 63 << 2};
     assert_int_equal(answer_to(&set, bytes_of(end_twice, sizeof end_twice)), RECONCILE_MALFORMED);
-    assert_int_equal(answer_to(&set, bytes_of(stands_still, sizeof stands_still)), RECONCILE_MALFORMED);
+    assert_int_equal(answer_to(&set, bytes_of(no_progress, sizeof no_progress)), RECONCILE_MALFORMED);
     assert_int_equal(answer_to(&set, bytes_of(overflows, sizeof overflows)), RECONCILE_MALFORMED);
     assert_int_equal(answer_to(&set, bytes_of(long_number, sizeof long_number)), RECONCILE_MALFORMED);
     assert_int_equal(answer_to(&set, bytes_of(long_id, sizeof long_id)), RECONCILE_MALFORMED);
@@ -372,7 +375,7 @@ static void ranges_out_of_order_are_refused(void **state)
     free(set.items);
 }
 
-static void noise_never_gets_out_of_bounds(void **state)
+static void corrupted_messages_stay_within_bounds(void **state)
 {
     (void)state;
     struct set set = set_of_a_year(300);
@@ -429,17 +432,17 @@ int main(void)
     print_message("    seed %llu\n", (unsigned long long)seed);
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(random_sets_become_equal),
-        cmocka_unit_test(records_of_one_stamp_are_told_apart_by_their_ids),
+        cmocka_unit_test(equal_stamps_are_split_by_id),
         cmocka_unit_test(an_empty_set_learns_everything_in_one_message),
         cmocka_unit_test(a_full_set_finds_an_empty_one_in_two_messages),
         cmocka_unit_test(messages_stay_within_a_frame_and_still_find_everything),
-        cmocka_unit_test(a_record_that_comes_in_the_middle_of_a_repair_does_no_harm),
+        cmocka_unit_test(set_may_change_during_an_exchange),
         cmocka_unit_test(a_hundred_scattered_of_100000_cost_at_most_41_kB),
         cmocka_unit_test(a_hundred_newest_of_100000_cost_at_most_3_kB),
         cmocka_unit_test(a_few_differences_are_cheap),
-        cmocka_unit_test(cut_messages_are_refused_unless_they_end_between_ranges),
+        cmocka_unit_test(message_truncated_inside_a_range_is_rejected),
         cmocka_unit_test(ranges_out_of_order_are_refused),
-        cmocka_unit_test(noise_never_gets_out_of_bounds),
+        cmocka_unit_test(corrupted_messages_stay_within_bounds),
         cmocka_unit_test(a_bound_between_two_items_separates_them_and_survives_the_wire),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,7 +1,7 @@
-// test_rendezvous.c - ranks: fixed vectors for every machine, fair shares, and little movement.
+// test_rendezvous.c - rendezvous hashing: test vectors, fair distribution and minimal disruption.
 //
-// The vectors come from an independent computation: SipHash from its paper, and a logarithm of seventy
-// digits, which the one here exceeds by two units of 2^-32 at most.
+// The vectors were computed independently, with SipHash from its paper and a 70-digit logarithm. Our
+// logarithm exceeds that one by at most two units of 2^-32.
 #include "gossip/rendezvous.h"
 
 #include <setjmp.h>
@@ -27,7 +27,7 @@ static struct rendezvous_node node_of(uint8_t id, uint8_t salt, uint32_t weight)
     return node;
 }
 
-// nodes 1..count, salts 101.., all of weight 100
+// Creates nodes with ids from 1, salts from 101 and weight 100.
 static void fill_fleet(struct rendezvous_node *nodes, size_t count)
 {
     for (size_t i = 0; i < count; i++)
@@ -44,7 +44,7 @@ static int by_place(const void *left, const void *right)
     return rendezvous_compare(&((const struct placed *)left)->place, &((const struct placed *)right)->place);
 }
 
-// Sorts the nodes, the first owner of the job first.
+// Sorts the nodes by rank for the job, owner first.
 static void rank(const struct hash *job, struct rendezvous_node *nodes, size_t count)
 {
     struct placed placed[64];
@@ -141,14 +141,14 @@ static void equal_weights_get_equal_shares(void **state)
         double off = won[i] - JOBS / NODES;
         chi_squared += off * off / (JOBS / NODES);
     }
-    assert_true(chi_squared < 27.9); // 9 degrees of freedom: exceeded once in a thousand fair hashes
+    assert_true(chi_squared < 27.9); // chi-squared limit for 9 degrees of freedom at p = 0.001
 }
 
 static void shares_follow_the_weights(void **state)
 {
     (void)state;
     enum { JOBS = 30000 };
-    static const uint32_t weights[] = {1, 50, 100, 200, 649}; // of 1000
+    static const uint32_t weights[] = {1, 50, 100, 200, 649}; // these add up to 1000
     struct rendezvous_node nodes[COUNT_OF(weights)];
     uint32_t won[COUNT_OF(weights) + 1] = {0};
     for (size_t i = 0; i < COUNT_OF(weights); i++)
@@ -162,7 +162,7 @@ static void shares_follow_the_weights(void **state)
     }
 }
 
-static void a_weight_of_nothing_never_wins(void **state)
+static void zero_weight_never_wins(void **state)
 {
     (void)state;
     struct rendezvous_node nodes[2] = {node_of(1, 1, 0), node_of(2, 2, 1)};
@@ -170,7 +170,7 @@ static void a_weight_of_nothing_never_wins(void **state)
         assert_int_equal(first_for(number, nodes, 2), 2);
 }
 
-static void removal_moves_only_what_the_removed_node_had(void **state)
+static void removing_a_node_keeps_the_order_of_the_rest(void **state)
 {
     (void)state;
     enum { NODES = 12, GONE = 4 };
@@ -184,14 +184,14 @@ static void removal_moves_only_what_the_removed_node_had(void **state)
                 rest[kept++] = all[i];
         rank(&job, all, NODES);
         rank(&job, rest, kept);
-        size_t at = 0; // the whole order without the gone node is the order of the rest
+        size_t at = 0; // the remaining nodes must keep their relative order
         for (size_t i = 0; i < NODES; i++)
             if (all[i].id.b[0] != GONE)
                 assert_int_equal(all[i].id.b[0], rest[at++].id.b[0]);
     }
 }
 
-static void another_salt_is_another_draw(void **state)
+static void different_salts_give_independent_draws(void **state)
 {
     (void)state;
     uint32_t won = 0;
@@ -213,9 +213,9 @@ int main(void)
         cmocka_unit_test(equal_scores_are_broken_by_the_lower_id),
         cmocka_unit_test(equal_weights_get_equal_shares),
         cmocka_unit_test(shares_follow_the_weights),
-        cmocka_unit_test(a_weight_of_nothing_never_wins),
-        cmocka_unit_test(removal_moves_only_what_the_removed_node_had),
-        cmocka_unit_test(another_salt_is_another_draw),
+        cmocka_unit_test(zero_weight_never_wins),
+        cmocka_unit_test(removing_a_node_keeps_the_order_of_the_rest),
+        cmocka_unit_test(different_salts_give_independent_draws),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

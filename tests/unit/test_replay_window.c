@@ -1,4 +1,4 @@
-// test_replay_window.c - the window at its edges, and against a plain list of what was taken.
+// test_replay_window.c - the anti-replay window: edge cases, and comparison with a reference model.
 #include "proto/replay_window.h"
 
 #include <setjmp.h>
@@ -7,32 +7,32 @@
 
 #include <cmocka.h>
 
-static void a_number_is_taken_once(void **state)
+static void number_is_accepted_once(void **state)
 {
     (void)state;
     struct replay_window window;
     replay_window_init(&window, 0);
-    assert_false(replay_window_take(&window, 0));
-    assert_true(replay_window_take(&window, 1));
-    assert_false(replay_window_take(&window, 1));
-    assert_true(replay_window_take(&window, 3));
-    assert_true(replay_window_take(&window, 2));
-    assert_false(replay_window_take(&window, 2));
-    assert_false(replay_window_take(&window, 3));
+    assert_false(replay_window_accept(&window, 0));
+    assert_true(replay_window_accept(&window, 1));
+    assert_false(replay_window_accept(&window, 1));
+    assert_true(replay_window_accept(&window, 3));
+    assert_true(replay_window_accept(&window, 2));
+    assert_false(replay_window_accept(&window, 2));
+    assert_false(replay_window_accept(&window, 3));
 }
 
-static void the_window_is_exactly_as_wide_as_it_says(void **state)
+static void window_has_exactly_the_stated_size(void **state)
 {
     (void)state;
     struct replay_window window;
     replay_window_init(&window, 0);
-    assert_true(replay_window_take(&window, 5000));
-    assert_false(replay_window_take(&window, 5000 - REPLAY_WINDOW_SIZE));
-    assert_true(replay_window_take(&window, 5000 - REPLAY_WINDOW_SIZE + 1));
-    assert_false(replay_window_take(&window, 5000 - REPLAY_WINDOW_SIZE + 1));
-    assert_true(replay_window_take(&window, 5001));
-    assert_false(replay_window_take(&window, 5000 - REPLAY_WINDOW_SIZE + 1));
-    assert_true(replay_window_take(&window, 5000 - REPLAY_WINDOW_SIZE + 2));
+    assert_true(replay_window_accept(&window, 5000));
+    assert_false(replay_window_accept(&window, 5000 - REPLAY_WINDOW_SIZE));
+    assert_true(replay_window_accept(&window, 5000 - REPLAY_WINDOW_SIZE + 1));
+    assert_false(replay_window_accept(&window, 5000 - REPLAY_WINDOW_SIZE + 1));
+    assert_true(replay_window_accept(&window, 5001));
+    assert_false(replay_window_accept(&window, 5000 - REPLAY_WINDOW_SIZE + 1));
+    assert_true(replay_window_accept(&window, 5000 - REPLAY_WINDOW_SIZE + 2));
 }
 
 static void a_jump_forgets_nothing_it_should_keep(void **state)
@@ -44,43 +44,43 @@ static void a_jump_forgets_nothing_it_should_keep(void **state)
         struct replay_window window;
         replay_window_init(&window, 0);
         for (uint64_t number = 1; number <= 2000; number++)
-            assert_true(replay_window_take(&window, number));
-        assert_true(replay_window_take(&window, 2000 + jumps[i]));
+            assert_true(replay_window_accept(&window, number));
+        assert_true(replay_window_accept(&window, 2000 + jumps[i]));
         for (uint64_t number = 1; number <= 2000; number++)
-            assert_false(replay_window_take(&window, number));
+            assert_false(replay_window_accept(&window, number));
         for (uint64_t number = MAX_OF(2001, 2000 + jumps[i] - REPLAY_WINDOW_SIZE + 1);
              number < 2000 + jumps[i]; number++)
-            assert_true(replay_window_take(&window, number));
+            assert_true(replay_window_accept(&window, number));
     }
 }
 
-static void everything_up_to_the_floor_counts_as_taken(void **state)
+static void numbers_up_to_the_floor_are_rejected(void **state)
 {
     (void)state;
     struct replay_window window;
     replay_window_init(&window, 700);
-    assert_true(replay_window_take(&window, 703));
+    assert_true(replay_window_accept(&window, 703));
     for (uint64_t number = 0; number <= 700; number++)
-        assert_false(replay_window_take(&window, number));
-    assert_true(replay_window_take(&window, 701));
-    assert_true(replay_window_take(&window, 702));
+        assert_false(replay_window_accept(&window, number));
+    assert_true(replay_window_accept(&window, 701));
+    assert_true(replay_window_accept(&window, 702));
 }
 
-static void the_last_number_there_is_does_not_wrap_around(void **state)
+static void maximum_number_does_not_wrap_around(void **state)
 {
     (void)state;
     struct replay_window window;
     replay_window_init(&window, 5);
-    assert_true(replay_window_take(&window, UINT64_MAX));
-    assert_false(replay_window_take(&window, UINT64_MAX));
-    assert_false(replay_window_take(&window, 6));
-    assert_true(replay_window_take(&window, UINT64_MAX - 1));
-    assert_true(replay_window_take(&window, UINT64_MAX - REPLAY_WINDOW_SIZE + 1));
-    assert_false(replay_window_take(&window, UINT64_MAX - REPLAY_WINDOW_SIZE));
+    assert_true(replay_window_accept(&window, UINT64_MAX));
+    assert_false(replay_window_accept(&window, UINT64_MAX));
+    assert_false(replay_window_accept(&window, 6));
+    assert_true(replay_window_accept(&window, UINT64_MAX - 1));
+    assert_true(replay_window_accept(&window, UINT64_MAX - REPLAY_WINDOW_SIZE + 1));
+    assert_false(replay_window_accept(&window, UINT64_MAX - REPLAY_WINDOW_SIZE));
 }
 
-// The same question asked of a list that remembers everything.
-static void it_agrees_with_a_complete_memory(void **state)
+// Compares the window with an array that remembers every accepted number.
+static void window_matches_reference_model(void **state)
 {
     (void)state;
     static bool taken[20000];
@@ -94,7 +94,7 @@ static void it_agrees_with_a_complete_memory(void **state)
         uint64_t low = top > 1200 ? top - 1200 : 0;
         uint64_t number = MIN_OF(low + random % 1220, COUNT_OF(taken) - 1);
         bool wanted = !taken[number] && (number > top || top - number < REPLAY_WINDOW_SIZE);
-        assert_int_equal(replay_window_take(&window, number), wanted);
+        assert_int_equal(replay_window_accept(&window, number), wanted);
         taken[number] = taken[number] || wanted;
         top = MAX_OF(top, number);
     }
@@ -104,12 +104,12 @@ static void it_agrees_with_a_complete_memory(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_number_is_taken_once),
-        cmocka_unit_test(the_window_is_exactly_as_wide_as_it_says),
+        cmocka_unit_test(number_is_accepted_once),
+        cmocka_unit_test(window_has_exactly_the_stated_size),
         cmocka_unit_test(a_jump_forgets_nothing_it_should_keep),
-        cmocka_unit_test(everything_up_to_the_floor_counts_as_taken),
-        cmocka_unit_test(the_last_number_there_is_does_not_wrap_around),
-        cmocka_unit_test(it_agrees_with_a_complete_memory),
+        cmocka_unit_test(numbers_up_to_the_floor_are_rejected),
+        cmocka_unit_test(maximum_number_does_not_wrap_around),
+        cmocka_unit_test(window_matches_reference_model),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

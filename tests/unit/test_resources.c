@@ -1,4 +1,5 @@
-// test_resources.c - amounts as people write and read them, and what fits where.
+// test_resources.c - tests parsing and printing of resource amounts, and matching of requests against
+// capacity.
 #include "proto/resources.h"
 
 #include <setjmp.h>
@@ -49,7 +50,7 @@ static void assert_round_trip(struct resources_item item)
     assert_int_equal(again.amount, item.amount);
 }
 
-static void what_is_printed_is_read_as_the_same(void **state)
+static void printed_amounts_round_trip(void **state)
 {
     (void)state;
     for (uint64_t amount = 1; amount <= RESOURCES_AMOUNT_MAX; amount += 1 + amount / 300) {
@@ -69,11 +70,11 @@ static void assert_refused(const char *name, const char *amount, const char *rea
     assert_int_equal(item.amount, 7);
 }
 
-static void what_is_no_amount_is_refused_with_what_belongs_there(void **state)
+static void invalid_amount_is_rejected_with_the_expected_format(void **state)
 {
     static const char *const NEVER[] = {
         "", "0", "0.0", "0K", "-1", "+1", " 1", "1 ", "1.", ".5", "1e3", "0x10", "1KK", "0.0001", "65T",
-        // these are small again in 64 bits: as they are, in thousandths, in bytes
+        // these would wrap to small values in 64 bits: as is, in thousandths, and in bytes
         "18446744073709551617", "18446744073709553", "16777217T", "999999999999999.999T"};
     (void)state;
     for (size_t i = 0; i < COUNT_OF(NEVER); i++) {
@@ -88,29 +89,29 @@ static void what_is_no_amount_is_refused_with_what_belongs_there(void **state)
     assert_refused("gpu", "1000000000000", "whole number");
     assert_refused("gpu", "1.5", "whole number");
     assert_refused("gpu", "1K", "whole number");
-    assert_refused("", "1", "is called");
-    assert_refused("two words", "1", "is called");
-    assert_refused("abcdefghijklmnop", "1", "is called");
+    assert_refused("", "1", "resource name");
+    assert_refused("two words", "1", "resource name");
+    assert_refused("abcdefghijklmnop", "1", "resource name");
 }
 
-static void what_a_node_does_not_name_it_lacks_but_for_slots(void **state)
+static void undeclared_resources_are_missing_except_slots(void **state)
 {
     static const struct resources_item HAS[] = {{"gpu", 2}},
                                        WANTS[] = {{"slots", 1024}, {"gpu", 2}, {"modem", 1}, {"gpu", 3}};
     const struct resources capacity = {HAS, 1};
     (void)state;
-    assert_null(resources_find_lack(&capacity, &(struct resources){WANTS, 2}));
-    assert_ptr_equal(resources_find_lack(&capacity, &(struct resources){WANTS, 3}), &WANTS[2]);
-    assert_ptr_equal(resources_find_lack(&capacity, &(struct resources){WANTS + 3, 1}), &WANTS[3]);
+    assert_null(resources_find_shortage(&capacity, &(struct resources){WANTS, 2}));
+    assert_ptr_equal(resources_find_shortage(&capacity, &(struct resources){WANTS, 3}), &WANTS[2]);
+    assert_ptr_equal(resources_find_shortage(&capacity, &(struct resources){WANTS + 3, 1}), &WANTS[3]);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(amounts_are_read_and_printed),
-        cmocka_unit_test(what_is_printed_is_read_as_the_same),
-        cmocka_unit_test(what_is_no_amount_is_refused_with_what_belongs_there),
-        cmocka_unit_test(what_a_node_does_not_name_it_lacks_but_for_slots),
+        cmocka_unit_test(printed_amounts_round_trip),
+        cmocka_unit_test(invalid_amount_is_rejected_with_the_expected_format),
+        cmocka_unit_test(undeclared_resources_are_missing_except_slots),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

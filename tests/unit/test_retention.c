@@ -1,4 +1,4 @@
-// test_retention.c - whose history is trimmed when.
+// test_retention.c - tests when the history of each job is trimmed.
 #include "tests/unit/support_room.h"
 
 #include <setjmp.h>
@@ -10,9 +10,9 @@
 
 #define DAY_MS (24 * 3600 * 1000LL)
 
-static struct support_room *const room = &support_room_fixture;
+static struct support_room *const core = &support_room_fixture;
 
-static void each_of_many_jobs_has_its_turn_within_ten_minutes(void **state)
+static void every_job_is_trimmed_within_ten_minutes(void **state)
 {
     (void)state;
     int turns[205] = {0};
@@ -20,12 +20,12 @@ static void each_of_many_jobs_has_its_turn_within_ten_minutes(void **state)
         char name[16];
         snprintf(name, sizeof name, "j%zu", i);
         const struct definition definition = support_definition(name);
-        (void)support_room_job(room, &definition);
+        (void)support_room_job(core, &definition);
     }
-    support_room_forget(room);
+    support_room_drain(core);
     for (int minute = 0; minute < 20; minute++)
-        retention_tick(&room->ledger);
-    for (const struct effect *effect; (effect = support_room_next(room, EFFECT_STORE));)
+        retention_tick(&core->ledger);
+    for (const struct effect *effect; (effect = support_room_next(core, EFFECT_STORE));)
         turns[atoi(effect->is.write.job + sizeof "main/j" - 1)]++;
     for (size_t i = 0; i < COUNT_OF(turns); i++)
         assert_int_equal(turns[i], 2);
@@ -33,17 +33,17 @@ static void each_of_many_jobs_has_its_turn_within_ten_minutes(void **state)
 
 static const struct effect *trim_after(int64_t ms)
 {
-    support_room_pass(room, ms);
-    room->self.clock.old_ms = room->self.wall_ms;
-    support_room_forget(room);
-    retention_tick(&room->ledger);
-    return support_room_next(room, EFFECT_STORE);
+    support_room_advance(core, ms);
+    core->self.clock.aging_ms = core->self.wall_ms;
+    support_room_drain(core);
+    retention_tick(&core->ledger);
+    return support_room_next(core, EFFECT_STORE);
 }
 
-static void the_history_of_a_deleted_job_goes_after_thirty_days(void **state)
+static void history_of_deleted_job_is_removed_after_thirty_days(void **state)
 {
     (void)state;
-    support_room_take(room, support_delete(&room->paper, &room->paper.alice, "backup", 2, 0));
+    support_room_add_record(core, support_delete(&core->keys, &core->keys.alice, "backup", 2, 0));
     assert_null(trim_after(29 * DAY_MS));
     const struct effect *effect = trim_after(2 * DAY_MS);
     assert_non_null(effect);
@@ -54,8 +54,8 @@ static void the_history_of_a_deleted_job_goes_after_thirty_days(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        SUPPORT_ROOM_TEST(each_of_many_jobs_has_its_turn_within_ten_minutes),
-        SUPPORT_ROOM_TEST(the_history_of_a_deleted_job_goes_after_thirty_days),
+        SUPPORT_ROOM_TEST(every_job_is_trimmed_within_ten_minutes),
+        SUPPORT_ROOM_TEST(history_of_deleted_job_is_removed_after_thirty_days),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

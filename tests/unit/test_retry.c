@@ -1,4 +1,5 @@
-// test_retry.c - which attempt follows a failed one, and when: by the ledger and the definition alone.
+// test_retry.c - tests which attempt follows a failed one and when, based only on the ledger and the
+// definition.
 #include "node/core/ledger/known.h"
 #include "node/core/ledger/retry.h"
 #include "tests/unit/support_records.h"
@@ -50,14 +51,14 @@ static void end(struct known *known, const struct ledger_claim *of, enum ledger_
     known_result(known, &result, &of->executor);
 }
 
-static void a_failure_is_followed_as_often_as_the_author_wants(void **state)
+static void failure_is_retried_the_configured_number_of_times(void **state)
 {
     (void)state;
     const struct definition definition = definition_with(1, 500);
     struct known known = {0};
     struct retry retry;
     struct ledger_claim first = claim(&known, 1, &anna);
-    assert_false(retry_find(&definition, &known.items[0], &retry)); // it follows nothing
+    assert_false(retry_find(&definition, &known.items[0], &retry)); // the first attempt is still open
     end(&known, &first, LEDGER_FAILED);
     assert_true(retry_find(&definition, &known.items[0], &retry));
     assert_int_equal(retry.attempt, 2);
@@ -66,13 +67,13 @@ static void a_failure_is_followed_as_often_as_the_author_wants(void **state)
     struct ledger_claim second = claim(&known, 2, &anna);
     assert_true(retry_find(&definition, &known.items[0], &retry));
     assert_int_equal(retry.attempt, 2);
-    assert_non_null(retry.open); // it is claimed already
+    assert_non_null(retry.open); // the retry is already claimed
     end(&known, &second, LEDGER_FAILED);
     assert_false(retry_find(&definition, &known.items[0], &retry));
     known_deinit(&known);
 }
 
-static void nothing_follows_what_ended_well_or_was_decided(void **state)
+static void final_status_is_not_retried(void **state)
 {
     (void)state;
     const struct definition definition = definition_with(3, 0);
@@ -99,7 +100,7 @@ static void nothing_follows_what_ended_well_or_was_decided(void **state)
     known_deinit(&known);
 }
 
-static void a_loss_is_run_again_at_once_and_twice_at_most(void **state)
+static void lost_run_is_retried_at_once_and_at_most_twice(void **state)
 {
     (void)state;
     struct definition definition = definition_with(0, 60000);
@@ -123,7 +124,7 @@ static void delays_grow_up_to_a_day(void **state)
     assert_int_equal(retry_delay_ms(&definition, 100, LEDGER_FAILED), 24 * 3600 * 1000);
 }
 
-static void a_second_attempt_whose_first_is_forgotten_still_waits(void **state)
+static void retry_delay_applies_when_the_first_attempt_is_unknown(void **state)
 {
     (void)state;
     const struct definition definition = definition_with(1, 500);
@@ -132,28 +133,30 @@ static void a_second_attempt_whose_first_is_forgotten_still_waits(void **state)
     (void)claim(&known, 2, &anna);
     assert_true(retry_find(&definition, &known.items[0], &retry));
     assert_int_equal(retry.attempt, 2);
-    assert_int_equal(retry.start_ms, DUE_MS + 200 + 500); // it was claimed when the first ended
+    // The claim time stands in for the end of the first attempt
+    assert_int_equal(retry.start_ms, DUE_MS + 200 + 500);
     known_deinit(&known);
 }
 
-static void two_machines_that_went_down_are_enough(void **state)
+static void poison_job_guard_trips_after_two_nodes_died(void **state)
 {
     (void)state;
     struct known known = {0};
-    struct retry_machines ended = {0};
+    struct retry_crashes ended = {0};
     struct ledger_claim first = claim(&known, 1, &anna);
     end(&known, &first, LEDGER_LOST);
-    first = claim(&known, 2, &anna); // the same machine again proves nothing
+    first = claim(&known, 2, &anna); // a second loss on the same node does not count
     end(&known, &first, LEDGER_LOST);
-    assert_false(retry_ends_machines(&known.items[0], NULL, &ended));
+    assert_false(retry_is_poison(&known.items[0], NULL, &ended));
     (void)claim(&known, 3, &bert);
-    assert_false(retry_ends_machines(&known.items[0], NULL, &ended)); // which may still run it
+    // The second node may still be running the attempt
+    assert_false(retry_is_poison(&known.items[0], NULL, &ended));
     const struct known_attempt *open = known_open_attempt(&known.items[0]);
-    assert_true(retry_ends_machines(&known.items[0], open, &ended));
+    assert_true(retry_is_poison(&known.items[0], open, &ended));
     assert_memory_equal(&ended.ids[0], &anna, sizeof anna);
     assert_memory_equal(&ended.ids[1], &bert, sizeof bert);
-    (void)claim(&known, 4, &carl); // that there is another attempt says that the one before was lost
-    assert_true(retry_ends_machines(&known.items[0], NULL, &ended));
+    (void)claim(&known, 4, &carl); // a later attempt implies that the previous one was lost
+    assert_true(retry_is_poison(&known.items[0], NULL, &ended));
     known_deinit(&known);
 }
 
@@ -193,12 +196,12 @@ static void jitter_spreads_due_times_and_attempts_over_its_span(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_failure_is_followed_as_often_as_the_author_wants),
-        cmocka_unit_test(nothing_follows_what_ended_well_or_was_decided),
-        cmocka_unit_test(a_loss_is_run_again_at_once_and_twice_at_most),
+        cmocka_unit_test(failure_is_retried_the_configured_number_of_times),
+        cmocka_unit_test(final_status_is_not_retried),
+        cmocka_unit_test(lost_run_is_retried_at_once_and_at_most_twice),
         cmocka_unit_test(delays_grow_up_to_a_day),
-        cmocka_unit_test(a_second_attempt_whose_first_is_forgotten_still_waits),
-        cmocka_unit_test(two_machines_that_went_down_are_enough),
+        cmocka_unit_test(retry_delay_applies_when_the_first_attempt_is_unknown),
+        cmocka_unit_test(poison_job_guard_trips_after_two_nodes_died),
         cmocka_unit_test(linear_delays_grow_by_one_delay),
         cmocka_unit_test(jitter_spreads_due_times_and_attempts_over_its_span),
     };

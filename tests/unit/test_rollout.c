@@ -1,4 +1,4 @@
-// test_rollout.c - what the ledger says of the parts of a due time, and how large the next batch is.
+// test_rollout.c - tests how a rolling run counts its tasks from the ledger and sizes the next batch.
 #include "node/core/ledger/rollout.h"
 #include "proto/definition.h"
 
@@ -13,7 +13,8 @@ enum { DUE_MS = 1000 };
 
 static const struct definition rolling = {.name = "", .namespace_name = "", .parts.kind = PARTS_ROLLING};
 
-// Node 0: the whole. It ends 10 ms after it was claimed, unless it stays open.
+// Adds an attempt on `node` (0 means the fan-out run itself). The attempt ends 10 ms after its claim, unless
+// `status` is LEDGER_OPEN.
 static void attempt(struct known *known, uint8_t node, uint8_t number, enum ledger_status status,
                     int64_t at_ms)
 {
@@ -34,7 +35,7 @@ static void attempt(struct known *known, uint8_t node, uint8_t number, enum ledg
         known_result(known, &result, &claim.executor);
 }
 
-static void parts_are_counted_by_how_they_ended(void **state)
+static void tasks_are_counted_by_status(void **state)
 {
     (void)state;
     static const enum ledger_status ends[] = {LEDGER_OPEN,   LEDGER_OPEN,   LEDGER_OK,     LEDGER_TIMEOUT,
@@ -49,11 +50,11 @@ static void parts_are_counted_by_how_they_ended(void **state)
     assert_int_equal(rollout.unrun_count, 2);
     assert_int_equal(rollout.unrun, LEDGER_SKIPPED);
     assert_int_equal(rollout.begun_ms, DUE_MS + 100);
-    assert_int_equal(rollout.ended_ms, DUE_MS + 410); // what did not run is not waited after
+    assert_int_equal(rollout.ended_ms, DUE_MS + 410); // tasks that never ran do not extend the end time
     known_deinit(&known);
 }
 
-static void what_failed_before_a_stop_is_repeated_once(void **state)
+static void task_that_failed_before_a_stop_is_repeated_once(void **state)
 {
     (void)state;
     struct known known = {0};
@@ -61,10 +62,10 @@ static void what_failed_before_a_stop_is_repeated_once(void **state)
     attempt(&known, 0, 1, LEDGER_FAILED, 3000);
     assert_true(rollout_is_stopped(&known.items[0], 3010));
     assert_false(rollout_is_stopped(&known.items[0], 3011));
-    assert_true(rollout_is_to_repeat(&rolling, &known.items[0], &known.items[1]));
+    assert_true(rollout_must_repeat(&rolling, &known.items[0], &known.items[1]));
     assert_int_equal(rollout_of(&known, &rolling, &known.items[0]).fresh_count, 0);
     attempt(&known, 1, 2, LEDGER_FAILED, 4000);
-    assert_false(rollout_is_to_repeat(&rolling, &known.items[0], &known.items[1]));
+    assert_false(rollout_must_repeat(&rolling, &known.items[0], &known.items[1]));
     assert_int_equal(rollout_of(&known, &rolling, &known.items[0]).fresh_count, 1);
     known_deinit(&known);
 }
@@ -85,8 +86,8 @@ static void canaries_go_first_and_may_not_fail(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(parts_are_counted_by_how_they_ended),
-        cmocka_unit_test(what_failed_before_a_stop_is_repeated_once),
+        cmocka_unit_test(tasks_are_counted_by_status),
+        cmocka_unit_test(task_that_failed_before_a_stop_is_repeated_once),
         cmocka_unit_test(canaries_go_first_and_may_not_fail),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,4 +1,4 @@
-// test_row.c - what a row of the ledger is about, and how far it reaches.
+// test_row.c - tests the ledger row accessors: job, occurrence, last due time and write time.
 #include "node/core/event.h"
 #include "node/core/ledger/row.h"
 
@@ -26,7 +26,7 @@ static void a_range_reaches_to_its_last_due_time(void **state)
     assert_int_equal(row_last_due_ms(&result), 1000);
 }
 
-static void a_cursor_is_about_a_job_and_no_due_time(void **state)
+static void cursor_has_a_job_but_no_occurrence(void **state)
 {
     (void)state;
     struct event_row row = {.kind = EVENT_ROW_CURSOR};
@@ -37,7 +37,7 @@ static void a_cursor_is_about_a_job_and_no_due_time(void **state)
     assert_int_equal(row_written_ms(&row), 3000);
 }
 
-static void a_result_was_written_when_its_run_ended(void **state)
+static void write_time_of_a_result_is_its_end_time(void **state)
 {
     (void)state;
     struct event_row row = {.kind = EVENT_ROW_RESULT};
@@ -51,8 +51,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_range_reaches_to_its_last_due_time),
-        cmocka_unit_test(a_cursor_is_about_a_job_and_no_due_time),
-        cmocka_unit_test(a_result_was_written_when_its_run_ended),
+        cmocka_unit_test(cursor_has_a_job_but_no_occurrence),
+        cmocka_unit_test(write_time_of_a_result_is_its_end_time),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

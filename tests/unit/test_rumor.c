@@ -1,4 +1,4 @@
-// test_rumor.c - what goes into a packet, how often, and what must not starve.
+// test_rumor.c - the rumor queue: packet filling, retransmit limits and starvation.
 #include "gossip/random.h"
 #include "gossip/rumor.h"
 
@@ -8,7 +8,7 @@
 
 #include <cmocka.h>
 
-struct packed { // what one packet got
+struct packed { // the rumors selected for one packet
     size_t count;
     size_t bytes;
     size_t news_bytes;
@@ -35,21 +35,21 @@ static int add(struct rumors *rumors, uint8_t class, uint8_t key, size_t size, u
 {
     static uint8_t data[2 * LIMIT_DATAGRAM_SIZE_MAX];
     memset(data, fill, sizeof data);
-    struct rumor_words words = {.class = class, .key = {{key}}, .data = bytes_of(data, size)};
-    return rumor_add(rumors, &words, 0);
+    struct rumor_input input = {.class = class, .key = {{key}}, .data = bytes_of(data, size)};
+    return rumor_add(rumors, &input, 0);
 }
 
-static struct packed pick(struct rumors *rumors, uint8_t to, size_t room, unsigned sends)
+static struct packed pick(struct rumors *rumors, uint8_t to, size_t space, unsigned sends)
 {
     struct packed packed = {0};
-    struct rumor_plan plan = {.to = node_of(to), .room_bytes = room, .sends_needed = sends};
+    struct rumor_plan plan = {.to = node_of(to), .space_bytes = space, .sends_needed = sends};
     size_t chosen = rumor_pick(rumors, &plan, pack, &packed);
     assert_int_equal(chosen, packed.count);
-    assert_true(packed.bytes <= room);
+    assert_true(packed.bytes <= space);
     return packed;
 }
 
-static void a_rumour_is_sent_so_often_and_forgotten(void **state)
+static void rumor_is_dropped_at_the_retransmit_limit(void **state)
 {
     (void)state;
     struct rumors rumors = {0};
@@ -61,7 +61,7 @@ static void a_rumour_is_sent_so_often_and_forgotten(void **state)
     rumor_deinit(&rumors);
 }
 
-static void hearing_it_counts_as_telling_it(void **state)
+static void receiving_a_rumor_counts_as_a_send(void **state)
 {
     (void)state;
     struct rumors rumors = {0};
@@ -72,7 +72,7 @@ static void hearing_it_counts_as_telling_it(void **state)
     for (unsigned i = 0; i < 2; i++)
         assert_int_equal(pick(&rumors, 9, 1000, 5).count, 1);
     assert_int_equal(pick(&rumors, 9, 1000, 5).count, 0);
-    rumor_heard(&rumors, RUMOR_NEWS, &key); // nothing is told of it any more
+    rumor_heard(&rumors, RUMOR_NEWS, &key); // has no effect once the rumor is dropped
     assert_int_equal(rumors.count, 0);
     rumor_deinit(&rumors);
 }
@@ -99,12 +99,13 @@ static void a_newer_one_with_the_same_key_replaces_the_older(void **state)
     assert_int_equal(rumors.count, 1);
     struct hash key = {{1}};
     assert_int_equal(rumor_find(&rumors, RUMOR_NEWS, &key)->sends, 0);
-    assert_int_equal(add(&rumors, RUMOR_NEWS + 1, 1, 50, 8), 0); // another class: another rumour
+    // The same key in another class is a separate rumor
+    assert_int_equal(add(&rumors, RUMOR_NEWS + 1, 1, 50, 8), 0);
     assert_int_equal(rumors.count, 2);
     rumor_deinit(&rumors);
 }
 
-static void what_is_too_large_for_a_packet_is_refused(void **state)
+static void oversized_rumor_is_rejected(void **state)
 {
     (void)state;
     struct rumors rumors = {0};
@@ -114,28 +115,28 @@ static void what_is_too_large_for_a_packet_is_refused(void **state)
     rumor_deinit(&rumors);
 }
 
-static void nobody_is_told_what_it_told_us_nor_who_it_is(void **state)
+static void rumor_is_not_sent_to_its_source_or_subject(void **state)
 {
     (void)state;
     struct rumors rumors = {0};
-    struct rumor_words words = {.class = RUMOR_NEWS, .from = node_of(5), .data = bytes_of("x", 1)};
-    assert_int_equal(rumor_add(&rumors, &words, 0), 0);
+    struct rumor_input input = {.class = RUMOR_NEWS, .from = node_of(5), .data = bytes_of("x", 1)};
+    assert_int_equal(rumor_add(&rumors, &input, 0), 0);
     struct node_id six = node_of(6);
-    words =
-        (struct rumor_words){.class = RUMOR_ALIVE, .key = rumor_key(&six, NULL), .data = bytes_of("y", 1)};
-    assert_int_equal(rumor_add(&rumors, &words, 0), 0);
+    input =
+        (struct rumor_input){.class = RUMOR_ALIVE, .key = rumor_key(&six, NULL), .data = bytes_of("y", 1)};
+    assert_int_equal(rumor_add(&rumors, &input, 0), 0);
     assert_int_equal(pick(&rumors, 5, 1000, 4).count, 1);
     assert_int_equal(pick(&rumors, 6, 1000, 4).count, 1);
     assert_int_equal(pick(&rumors, 7, 1000, 4).count, 2);
     rumor_deinit(&rumors);
 }
 
-static void the_least_often_sent_go_first_and_of_these_the_newest(void **state)
+static void least_sent_then_newest_go_first(void **state)
 {
     (void)state;
     struct rumors rumors = {0};
     for (uint8_t key = 1; key <= 4; key++)
-        add(&rumors, RUMOR_NEWS, key, 97, 0); // 100 with overhead
+        add(&rumors, RUMOR_NEWS, key, 97, 0); // 100 bytes including overhead
     struct packed first = pick(&rumors, 9, 200, 5);
     assert_int_equal(first.keys[0], 4);
     assert_int_equal(first.keys[1], 3);
@@ -145,7 +146,7 @@ static void the_least_often_sent_go_first_and_of_these_the_newest(void **state)
     rumor_deinit(&rumors);
 }
 
-static void accusations_go_before_claims_of_life_and_these_before_news(void **state)
+static void priority_is_suspicion_then_alive_then_application(void **state)
 {
     (void)state;
     struct rumors rumors = {0};
@@ -160,7 +161,7 @@ static void accusations_go_before_claims_of_life_and_these_before_news(void **st
     rumor_deinit(&rumors);
 }
 
-static void a_storm_of_membership_leaves_half_a_packet_to_news(void **state)
+static void half_a_packet_is_reserved_for_application_rumors(void **state)
 {
     (void)state;
     struct rumors rumors = {0};
@@ -175,7 +176,7 @@ static void a_storm_of_membership_leaves_half_a_packet_to_news(void **state)
     rumor_deinit(&rumors);
 }
 
-static void what_news_leaves_over_goes_to_membership(void **state)
+static void unused_reserve_goes_to_membership(void **state)
 {
     (void)state;
     struct rumors rumors = {0};
@@ -194,7 +195,7 @@ static void a_second_packet_to_the_same_member_repeats_nothing(void **state)
     struct packed packed = {0};
     add(&rumors, RUMOR_NEWS, 1, 97, 0);
     add(&rumors, RUMOR_NEWS, 2, 97, 0);
-    struct rumor_plan plan = {.to = node_of(9), .room_bytes = 100, .sends_needed = 8};
+    struct rumor_plan plan = {.to = node_of(9), .space_bytes = 100, .sends_needed = 8};
     rumor_pick(&rumors, &plan, pack, &packed);
     plan.is_continued = true;
     rumor_pick(&rumors, &plan, pack, &packed);
@@ -204,12 +205,12 @@ static void a_second_packet_to_the_same_member_repeats_nothing(void **state)
     rumor_deinit(&rumors);
 }
 
-static void what_nobody_can_be_told_expires(void **state)
+static void unsent_rumor_expires(void **state)
 {
     (void)state;
     struct rumors rumors = {0};
-    struct rumor_words words = {.class = RUMOR_NEWS, .data = bytes_of("x", 1)};
-    assert_int_equal(rumor_add(&rumors, &words, 1000), 0);
+    struct rumor_input input = {.class = RUMOR_NEWS, .data = bytes_of("x", 1)};
+    assert_int_equal(rumor_add(&rumors, &input, 1000), 0);
     rumor_expire(&rumors, 1000 + RUMOR_AGE_MS_MAX - 1);
     assert_int_equal(rumors.count, 1);
     rumor_expire(&rumors, 1000 + RUMOR_AGE_MS_MAX);
@@ -224,9 +225,9 @@ static void accusations_of_one_target_can_be_dropped(void **state)
     for (uint8_t target = 1; target <= 3; target++) {
         for (uint8_t accuser = 10; accuser < 14; accuser++) {
             struct node_id about = node_of(target), by = node_of(accuser);
-            struct rumor_words words = {
+            struct rumor_input input = {
                 .class = RUMOR_SUSPICION, .key = rumor_key(&about, &by), .data = bytes_of("x", 1)};
-            assert_int_equal(rumor_add(&rumors, &words, 0), 0);
+            assert_int_equal(rumor_add(&rumors, &input, 0), 0);
         }
     }
     struct node_id two = node_of(2);
@@ -242,36 +243,36 @@ static void the_queue_is_bounded(void **state)
     (void)state;
     struct rumors rumors = {0};
     for (uint32_t i = 0; i < RUMOR_COUNT_MAX + 100; i++) {
-        struct rumor_words words = {.class = RUMOR_NEWS, .data = bytes_of("x", 1)};
-        memcpy(words.key.b, &i, sizeof i);
-        assert_int_equal(rumor_add(&rumors, &words, 0), 0);
+        struct rumor_input input = {.class = RUMOR_NEWS, .data = bytes_of("x", 1)};
+        memcpy(input.key.b, &i, sizeof i);
+        assert_int_equal(rumor_add(&rumors, &input, 0), 0);
     }
     assert_int_equal(rumors.count, RUMOR_COUNT_MAX);
-    assert_int_equal(add(&rumors, RUMOR_SUSPICION, 1, 100, 0), 0); // news makes room for it
+    assert_int_equal(add(&rumors, RUMOR_SUSPICION, 1, 100, 0), 0); // evicts an application rumor
     struct hash key = {{1}};
     assert_non_null(rumor_find(&rumors, RUMOR_SUSPICION, &key));
     rumor_deinit(&rumors);
 }
 
-static void news_is_forgotten_without_the_members(void **state)
+static void dropping_application_rumors_keeps_membership(void **state)
 {
     (void)state;
     struct rumors rumors = {0};
     const uint8_t data[100] = {0};
     assert_int_equal(add(&rumors, RUMOR_ALIVE, 1, 100, 0), 0);
     for (uint16_t i = 0; i <= RUMOR_FLOOD_COUNT; i++) {
-        struct rumor_words words = {.class = RUMOR_NEWS, .data = bytes_of(data, sizeof data)};
-        memcpy(words.key.b, &i, sizeof i);
-        assert_int_equal(rumor_add(&rumors, &words, 0), 0);
+        struct rumor_input input = {.class = RUMOR_NEWS, .data = bytes_of(data, sizeof data)};
+        memcpy(input.key.b, &i, sizeof i);
+        assert_int_equal(rumor_add(&rumors, &input, 0), 0);
     }
     rumor_forget_news(&rumors);
     assert_int_equal(rumors.count, 1);
-    assert_int_equal(add(&rumors, RUMOR_NEWS, 2, 100, 0), 0); // and what comes then is told as ever
+    assert_int_equal(add(&rumors, RUMOR_NEWS, 2, 100, 0), 0); // later rumors are sent as usual
     assert_int_equal(pick(&rumors, 9, 1000, 5).count, 2);
     rumor_deinit(&rumors);
 }
 
-static void every_rumour_is_sent_exactly_often_enough_in_any_mix(void **state)
+static void every_rumor_is_sent_exactly_the_required_times(void **state)
 {
     (void)state;
     enum { SENDS = 8, COUNT = 60 };
@@ -296,22 +297,22 @@ static void every_rumour_is_sent_exactly_often_enough_in_any_mix(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_rumour_is_sent_so_often_and_forgotten),
-        cmocka_unit_test(hearing_it_counts_as_telling_it),
+        cmocka_unit_test(rumor_is_dropped_at_the_retransmit_limit),
+        cmocka_unit_test(receiving_a_rumor_counts_as_a_send),
         cmocka_unit_test(sends_grow_with_the_logarithm_of_the_fleet),
         cmocka_unit_test(a_newer_one_with_the_same_key_replaces_the_older),
-        cmocka_unit_test(what_is_too_large_for_a_packet_is_refused),
-        cmocka_unit_test(nobody_is_told_what_it_told_us_nor_who_it_is),
-        cmocka_unit_test(the_least_often_sent_go_first_and_of_these_the_newest),
-        cmocka_unit_test(accusations_go_before_claims_of_life_and_these_before_news),
-        cmocka_unit_test(a_storm_of_membership_leaves_half_a_packet_to_news),
-        cmocka_unit_test(what_news_leaves_over_goes_to_membership),
+        cmocka_unit_test(oversized_rumor_is_rejected),
+        cmocka_unit_test(rumor_is_not_sent_to_its_source_or_subject),
+        cmocka_unit_test(least_sent_then_newest_go_first),
+        cmocka_unit_test(priority_is_suspicion_then_alive_then_application),
+        cmocka_unit_test(half_a_packet_is_reserved_for_application_rumors),
+        cmocka_unit_test(unused_reserve_goes_to_membership),
         cmocka_unit_test(a_second_packet_to_the_same_member_repeats_nothing),
-        cmocka_unit_test(what_nobody_can_be_told_expires),
+        cmocka_unit_test(unsent_rumor_expires),
         cmocka_unit_test(accusations_of_one_target_can_be_dropped),
         cmocka_unit_test(the_queue_is_bounded),
-        cmocka_unit_test(news_is_forgotten_without_the_members),
-        cmocka_unit_test(every_rumour_is_sent_exactly_often_enough_in_any_mix),
+        cmocka_unit_test(dropping_application_rumors_keeps_membership),
+        cmocka_unit_test(every_rumor_is_sent_exactly_the_required_times),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,4 +1,4 @@
-// test_run_events.c - what the runner tells of runs, and what becomes of them.
+// test_run_events.c - tests how the core handles the runner's reports about runs.
 #include "node/core/ledger/retry.h"
 #include "node/core/schedule/run_events.h"
 #include "tests/unit/support_room.h"
@@ -11,72 +11,73 @@
 
 #define MINUTE_MS 60000LL
 
-static struct support_room *const room = &support_room_fixture;
+static struct support_room *const core = &support_room_fixture;
 static const struct definition_trigger every_minute = {
     .kind = DEFINITION_EVERY, .period_ms = MINUTE_MS, .anchor_ms = SUPPORT_WALL_MS};
 static struct job *job;
 
-// The due time of minute 1 was just started.
+// Defines the job, dispatches its due time at minute 1 and returns the run.
 static struct run *start(struct definition definition)
 {
     definition.triggers = &every_minute;
-    job = support_room_job(room, &definition);
-    support_room_pass(room, MINUTE_MS);
-    schedule_wake(&room->schedule, job);
-    dispatch_run(&room->schedule);
-    assert_int_equal(room->runs.count, 1);
-    support_room_forget(room);
-    return room->runs.items[0];
+    job = support_room_job(core, &definition);
+    support_room_advance(core, MINUTE_MS);
+    schedule_wake(&core->schedule, job);
+    dispatch_run(&core->schedule);
+    assert_int_equal(core->runs.count, 1);
+    support_room_drain(core);
+    return core->runs.items[0];
 }
 
-static void tell(const struct run *run, struct frame frame)
+static void report(const struct run *run, struct frame frame)
 {
     frame.run = run->id;
     frame.start = run->start;
-    run_events_frame(&room->schedule, &frame);
+    run_events_frame(&core->schedule, &frame);
 }
 
 static void close_output(const struct run *run)
 {
     const struct event_output output = {.run = run->id, .stream = 1, .end = true};
-    run_events_output(&room->schedule, &output);
+    run_events_output(&core->schedule, &output);
 }
 
 static const struct ledger_result *result(void)
 {
-    assert_int_equal(room->ledger.writer.result_count, 1);
-    return &room->ledger.writer.results[0];
+    assert_int_equal(core->ledger.writer.result_count, 1);
+    return &core->ledger.writer.results[0];
 }
 
-static void a_result_waits_for_the_last_word(void **state)
+static void result_waits_for_the_end_of_output(void **state)
 {
     (void)state;
     struct run *run = start(support_definition("backup"));
-    tell(run, (struct frame){.kind = FRAME_STARTED, .started_ms = room->self.wall_ms});
-    tell(run, (struct frame){.kind = FRAME_ENDED, .status = LEDGER_FAILED, .exit_code = 3});
-    assert_int_equal(room->ledger.writer.result_count, 0);
+    report(run, (struct frame){.kind = FRAME_STARTED, .started_ms = core->self.wall_ms});
+    report(run, (struct frame){.kind = FRAME_ENDED, .status = LEDGER_FAILED, .exit_code = 3});
+    assert_int_equal(core->ledger.writer.result_count, 0);
     const struct event_output last = {.run = run->id, .stream = 2, .data = bytes_of_text("no space")};
-    run_events_output(&room->schedule, &last);
+    run_events_output(&core->schedule, &last);
     const struct run ended = *run;
     close_output(run);
     assert_int_equal(result()->status, LEDGER_FAILED);
     assert_int_equal(result()->exit_code, 3);
     assert_int_equal(result()->output_bytes, 8);
     assert_int_equal(job->run_count, 0);
-    tell(&ended, (struct frame){.kind = FRAME_ENDED, .status = LEDGER_FAILED, .exit_code = 3}); // once more
+    // A duplicate report
+    report(&ended, (struct frame){.kind = FRAME_ENDED, .status = LEDGER_FAILED, .exit_code = 3});
     assert_int_equal(result()->status, LEDGER_FAILED);
-    assert_int_equal(room->runs.count, 0);
-    assert_null(support_room_next_frame(room, FRAME_ENDED_ACK)); // it is not durable yet
+    assert_int_equal(core->runs.count, 0);
+    assert_null(support_room_next_frame(core, FRAME_ENDED_ACK)); // the result is not durable yet
 }
 
-static void what_was_cancelled_is_no_failure(void **state)
+static void cancelled_run_is_not_a_failure(void **state)
 {
     (void)state;
     struct run *run = start(support_definition("backup"));
-    tell(run, (struct frame){.kind = FRAME_STARTED, .started_ms = room->self.wall_ms});
-    (void)runs_cancel(&room->runs, "main/backup", NULL);
+    report(run, (struct frame){.kind = FRAME_STARTED, .started_ms = core->self.wall_ms});
+    (void)runs_cancel(&core->runs, "main/backup", NULL);
     close_output(run);
-    tell(run, (struct frame){.kind = FRAME_ENDED, .status = LEDGER_FAILED, .signal = 15});
+    report(run, (struct frame){.kind = FRAME_ENDED, .status = LEDGER_FAILED, .signal = 15});
     assert_int_equal(result()->status, LEDGER_CANCELLED);
 }
 
@@ -84,76 +85,77 @@ static void a_denial_is_a_result_with_its_reason(void **state)
 {
     (void)state;
     struct run *run = start(support_definition("backup"));
-    tell(run, (struct frame){.kind = FRAME_DENIED, .rule = 4, .reason = "no such user"});
+    report(run, (struct frame){.kind = FRAME_DENIED, .rule = 4, .reason = "no such user"});
     assert_int_equal(result()->status, LEDGER_DENIED);
     assert_string_equal(result()->reason, "no such user");
     assert_int_equal(result()->exit_code, -1);
 }
 
-// Seed 1250009042.
-static void a_start_whose_window_closes_on_its_way_is_missed(void **state)
+// Regression test for seed 1250009042.
+static void start_denied_after_its_window_is_missed(void **state)
 {
     (void)state;
     struct run *run = start(support_definition("backup"));
-    support_room_pass(room, MINUTE_MS + 1);
-    tell(run, (struct frame){.kind = FRAME_DENIED, .rule = 4, .reason = "beyond its window"});
-    assert_int_equal(room->ledger.writer.result_count, 0);
-    assert_int_equal(job->known.items[0].status, LEDGER_MISSED);
+    support_room_advance(core, MINUTE_MS + 1);
+    report(run, (struct frame){.kind = FRAME_DENIED, .rule = 4, .reason = "beyond its window"});
+    assert_int_equal(core->ledger.writer.result_count, 0);
+    assert_int_equal(job->attempts.items[0].status, LEDGER_MISSED);
 }
 
-static void a_runner_that_waits_is_told_to_go_on_and_asked_again(void **state)
+static void waiting_runner_is_resumed_and_the_start_resent(void **state)
 {
     (void)state;
     struct run *run = start(support_definition("backup"));
-    tell(run, (struct frame){.kind = FRAME_DENIED, .rule = 0});
-    assert_int_equal(room->ledger.writer.result_count, 0);
-    support_room_pass(room, 10000);
-    run_events_tick(&room->schedule);
-    assert_non_null(support_room_next_frame(room, FRAME_RESUME));
-    assert_memory_equal(&support_room_next_frame(room, FRAME_START)->run, &run->id, sizeof run->id);
+    report(run, (struct frame){.kind = FRAME_DENIED, .rule = 0});
+    assert_int_equal(core->ledger.writer.result_count, 0);
+    support_room_advance(core, 10000);
+    run_events_tick(&core->schedule);
+    assert_non_null(support_room_next_frame(core, FRAME_RESUME));
+    assert_memory_equal(&support_room_next_frame(core, FRAME_START)->run, &run->id, sizeof run->id);
 }
 
-static void a_start_that_nobody_answered_is_not_repeated_of_a_paused_job(void **state)
+static void unanswered_start_of_paused_job_is_not_resent(void **state)
 {
     (void)state;
     (void)start(support_definition("backup"));
-    job->stall = base_alloc(1, sizeof *job->stall);
-    *job->stall = (struct jobs_stall){.status = LEDGER_SKIPPED, .reason = "paused by ann"};
-    support_room_pass(room, 30000);
-    run_events_tick(&room->schedule);
-    assert_null(support_room_next_frame(room, FRAME_START));
+    job->suspension = base_alloc(1, sizeof *job->suspension);
+    *job->suspension = (struct jobs_stall){.status = LEDGER_SKIPPED, .reason = "paused by ann"};
+    support_room_advance(core, 30000);
+    run_events_tick(&core->schedule);
+    assert_null(support_room_next_frame(core, FRAME_START));
     assert_int_equal(result()->status, LEDGER_SKIPPED);
     assert_string_equal(result()->reason, "paused by ann");
-    assert_int_equal(room->runs.count, 0);
+    assert_int_equal(core->runs.count, 0);
 }
 
-static void whoever_took_the_job_hears_that_its_run_never_began(void **state)
+static void unanswered_start_is_reported_lost_after_takeover(void **state)
 {
     (void)state;
     (void)start(support_definition("backup"));
     job->tenure.role = TENURE_NOT_MINE;
-    support_room_pass(room, 30000);
-    run_events_tick(&room->schedule);
+    support_room_advance(core, 30000);
+    run_events_tick(&core->schedule);
     assert_int_equal(result()->status, LEDGER_LOST);
-    assert_int_equal(room->runs.count, 0);
+    assert_int_equal(core->runs.count, 0);
     assert_int_equal(job->run_count, 0);
 }
 
-static void a_run_that_never_began_took_no_machine_down(void **state)
+static void unstarted_run_does_not_trip_the_poison_job_guard(void **state)
 {
-    whoever_took_the_job_hears_that_its_run_never_began(state);
+    unanswered_start_is_reported_lost_after_takeover(state);
     const struct node_id other = {{7}};
-    struct retry_machines ended = {0};
+    struct retry_crashes ended = {0};
     struct known there = {0};
     struct ledger_result died = *result();
     died.run.b[0] ^= 1;
     died.attempt = 2;
     died.started_ms = died.ended_ms;
-    known_result(&there, result(), &room->self.id);
+    known_result(&there, result(), &core->self.id);
     known_result(&there, &died, &other);
-    assert_false(retry_has_ended_machines(&there, 0, &ended));
-    known_result(&job->known, &died, &other); // nor does it seem so here, should the job come back
-    assert_false(retry_has_ended_machines(&job->known, 0, &ended));
+    assert_false(retry_is_poison_job(&there, 0, &ended));
+    // The local table must agree, in case this node owns the job again
+    known_result(&job->attempts, &died, &other);
+    assert_false(retry_is_poison_job(&job->attempts, 0, &ended));
     known_deinit(&there);
 }
 
@@ -163,65 +165,65 @@ static void a_failed_run_is_followed_by_its_retry(void **state)
     struct definition definition = support_definition("backup");
     definition.retry_times = 1;
     struct run *run = start(definition);
-    tell(run, (struct frame){.kind = FRAME_STARTED, .started_ms = room->self.wall_ms});
+    report(run, (struct frame){.kind = FRAME_STARTED, .started_ms = core->self.wall_ms});
     close_output(run);
-    tell(run, (struct frame){.kind = FRAME_ENDED, .status = LEDGER_FAILED, .exit_code = 1});
-    dispatch_run(&room->schedule);
-    const struct frame *again = support_room_next_frame(room, FRAME_START);
+    report(run, (struct frame){.kind = FRAME_ENDED, .status = LEDGER_FAILED, .exit_code = 1});
+    dispatch_run(&core->schedule);
+    const struct frame *again = support_room_next_frame(core, FRAME_START);
     assert_int_equal(again->start.attempt, 2);
     assert_int_equal(again->start.cause, FRAME_RETRY);
 }
 
-static void output_that_nobody_reads_holds_up_no_command(void **state)
+static void output_of_unknown_run_is_released(void **state)
 {
     (void)state;
     const struct event_output output = {
         .run = {{1}}, .stream = 2, .position = 10, .data = bytes_of_text("hello")};
-    run_events_output(&room->schedule, &output);
-    assert_int_equal(support_room_next_frame(room, FRAME_KEPT)->taken[1], 15);
+    run_events_output(&core->schedule, &output);
+    assert_int_equal(support_room_next_frame(core, FRAME_SAVED)->consumed[1], 15);
 }
 
-// --- runs that this process did not start ---
+// --- runs started before this network process ---
 
-// A process that has just begun is told of a run, of a due time that was claimed before.
+// Returns the RUNNING frame that a restarted network process receives for a previously claimed due time.
 static struct frame running(const struct job *of)
 {
     const struct known_key key =
-        schedule_key(&room->schedule, of, &of->triggers[0], SUPPORT_WALL_MS + MINUTE_MS);
+        schedule_key(&core->schedule, of, &of->triggers[0], SUPPORT_WALL_MS + MINUTE_MS);
     return (struct frame){.kind = FRAME_RUNNING,
-                          .run = schedule_claim_of(&room->schedule, of, &key, 1).run,
+                          .run = schedule_claim_of(&core->schedule, of, &key, 1).run,
                           .start = {.definition = of->spec.definition_id, .due_ms = key.due_ms, .attempt = 1},
                           .started_ms = SUPPORT_WALL_MS + MINUTE_MS};
 }
 
-static void a_run_that_outlived_its_process_is_adopted(void **state)
+static void run_is_adopted_after_network_process_restart(void **state)
 {
     (void)state;
     struct definition definition = support_definition("backup");
     definition.triggers = &every_minute;
-    job = support_room_job(room, &definition);
+    job = support_room_job(core, &definition);
     const struct frame frame = running(job);
-    support_room_pass(room, 2 * MINUTE_MS);
-    run_events_frame(&room->schedule, &frame);
-    run_events_frame(&room->schedule, &frame);
-    assert_int_equal(room->runs.count, 1);
+    support_room_advance(core, 2 * MINUTE_MS);
+    run_events_frame(&core->schedule, &frame);
+    run_events_frame(&core->schedule, &frame);
+    assert_int_equal(core->runs.count, 1);
     assert_int_equal(job->run_count, 1);
-    assert_int_equal(job->known.count, 1);                  // so nobody here claims it again
-    assert_non_null(support_room_next(room, EFFECT_QUERY)); // what it said so far
+    assert_int_equal(job->attempts.count, 1); // prevents this node from claiming the due time again
+    assert_non_null(support_room_next(core, EFFECT_QUERY)); // queries the output stored so far
 }
 
-// The decoy has an attempt with the same run id, which a search through all jobs would find first.
+// The decoy job has an attempt with the same run id, which a search through all jobs would find first.
 static void adoption_searches_only_the_job_of_the_reported_definition(void **state)
 {
     (void)state;
     struct definition definition = support_definition("archive");
-    struct job *decoy = support_room_job(room, &definition);
+    struct job *decoy = support_room_job(core, &definition);
     definition = support_definition("backup");
-    job = support_room_job(room, &definition);
+    job = support_room_job(core, &definition);
     struct frame frame = running(job);
-    frame.run = support_room_claim(room, decoy, frame.start.due_ms, &room->self.id).run;
-    support_room_pass(room, 2 * MINUTE_MS);
-    run_events_frame(&room->schedule, &frame);
+    frame.run = support_room_claim(core, decoy, frame.start.due_ms, &core->self.id).run;
+    support_room_advance(core, 2 * MINUTE_MS);
+    run_events_frame(&core->schedule, &frame);
     assert_int_equal(decoy->run_count, 0);
     assert_int_equal(job->run_count, 1);
 }
@@ -230,11 +232,11 @@ static void a_run_with_an_unknown_definition_is_adopted_by_its_claim(void **stat
 {
     (void)state;
     struct definition definition = support_definition("backup");
-    job = support_room_job(room, &definition);
+    job = support_room_job(core, &definition);
     struct frame frame = running(job);
-    frame.run = support_room_claim(room, job, frame.start.due_ms, &room->self.id).run;
+    frame.run = support_room_claim(core, job, frame.start.due_ms, &core->self.id).run;
     frame.start.definition.b[0] ^= 1;
-    run_events_frame(&room->schedule, &frame);
+    run_events_frame(&core->schedule, &frame);
     assert_int_equal(job->run_count, 1);
 }
 
@@ -242,62 +244,62 @@ static void a_run_of_a_job_that_is_not_known_yet_waits_for_it(void **state)
 {
     (void)state;
     struct definition definition = support_definition("backup");
-    struct frame frame = running(support_room_job(room, &definition));
+    struct frame frame = running(support_room_job(core, &definition));
     const struct hash id = frame.start.definition;
     frame.start.definition.b[0] ^= 1;
     frame.kind = FRAME_ENDED;
-    run_events_frame(&room->schedule, &frame);
-    run_events_frame(&room->schedule, &frame); // the runner says it again
-    assert_int_equal(room->schedule.strays.count, 1);
-    assert_null(support_room_next_frame(room, FRAME_ENDED_ACK));
-    room->schedule.strays.items[0].start.definition = id; // the others told the definition
-    strays_follow(&room->schedule, jobs_find(&room->jobs, "main/backup"));
-    assert_int_equal(room->runs.count, 1);
-    assert_int_equal(room->schedule.strays.count, 0);
+    run_events_frame(&core->schedule, &frame);
+    run_events_frame(&core->schedule, &frame); // the runner repeats the report
+    assert_int_equal(core->schedule.strays.count, 1);
+    assert_null(support_room_next_frame(core, FRAME_ENDED_ACK));
+    core->schedule.strays.items[0].start.definition = id; // simulate the definition arriving from a peer
+    strays_on_job(&core->schedule, jobs_find(&core->jobs, "main/backup"));
+    assert_int_equal(core->runs.count, 1);
+    assert_int_equal(core->schedule.strays.count, 0);
 }
 
-static void nobody_waits_for_ever_for_what_a_run_was(void **state)
+static void orphan_of_unknown_job_is_dropped_after_a_timeout(void **state)
 {
     (void)state;
     const struct frame frame = {.kind = FRAME_ENDED, .run = {{1}}, .start.definition = {{1}}};
-    support_room_pass(room, STRAYS_WAIT_MS);
-    run_events_frame(&room->schedule, &frame);
-    assert_non_null(support_room_next_frame(room, FRAME_ENDED_ACK));
-    assert_int_equal(room->schedule.strays.count, 0);
+    support_room_advance(core, STRAYS_WAIT_MS);
+    run_events_frame(&core->schedule, &frame);
+    assert_non_null(support_room_next_frame(core, FRAME_ENDED_ACK));
+    assert_int_equal(core->schedule.strays.count, 0);
 }
 
-// Seed 1120005580. While the others are asked the core goes on as if the clock had not been set; the runner
-// does not.
-static void a_start_by_the_calendar_is_not_repeated_before_the_clock_shows_its_time(void **state)
+// Regression test for seed 1120005580. While the core checks a clock jump with its peers it keeps using the
+// old time, but the runner uses the new time.
+static void calendar_start_is_not_resent_during_a_clock_jump(void **state)
 {
     (void)state;
     (void)start(support_definition("backup"));
     job->spec.needs_clock = true;
-    support_room_pass(room, 10000);
-    room->self.clock.correction_ms = 3600000;
-    run_events_tick(&room->schedule);
-    assert_null(support_room_next_frame(room, FRAME_START));
+    support_room_advance(core, 10000);
+    core->self.clock.correction_ms = 3600000;
+    run_events_tick(&core->schedule);
+    assert_null(support_room_next_frame(core, FRAME_START));
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        SUPPORT_ROOM_TEST(a_result_waits_for_the_last_word),
-        SUPPORT_ROOM_TEST(what_was_cancelled_is_no_failure),
+        SUPPORT_ROOM_TEST(result_waits_for_the_end_of_output),
+        SUPPORT_ROOM_TEST(cancelled_run_is_not_a_failure),
         SUPPORT_ROOM_TEST(a_denial_is_a_result_with_its_reason),
-        SUPPORT_ROOM_TEST(a_start_whose_window_closes_on_its_way_is_missed),
-        SUPPORT_ROOM_TEST(a_runner_that_waits_is_told_to_go_on_and_asked_again),
-        SUPPORT_ROOM_TEST(a_start_that_nobody_answered_is_not_repeated_of_a_paused_job),
-        SUPPORT_ROOM_TEST(whoever_took_the_job_hears_that_its_run_never_began),
-        SUPPORT_ROOM_TEST(a_run_that_never_began_took_no_machine_down),
+        SUPPORT_ROOM_TEST(start_denied_after_its_window_is_missed),
+        SUPPORT_ROOM_TEST(waiting_runner_is_resumed_and_the_start_resent),
+        SUPPORT_ROOM_TEST(unanswered_start_of_paused_job_is_not_resent),
+        SUPPORT_ROOM_TEST(unanswered_start_is_reported_lost_after_takeover),
+        SUPPORT_ROOM_TEST(unstarted_run_does_not_trip_the_poison_job_guard),
         SUPPORT_ROOM_TEST(a_failed_run_is_followed_by_its_retry),
-        SUPPORT_ROOM_TEST(output_that_nobody_reads_holds_up_no_command),
-        SUPPORT_ROOM_TEST(a_run_that_outlived_its_process_is_adopted),
+        SUPPORT_ROOM_TEST(output_of_unknown_run_is_released),
+        SUPPORT_ROOM_TEST(run_is_adopted_after_network_process_restart),
         SUPPORT_ROOM_TEST(adoption_searches_only_the_job_of_the_reported_definition),
         SUPPORT_ROOM_TEST(a_run_with_an_unknown_definition_is_adopted_by_its_claim),
         SUPPORT_ROOM_TEST(a_run_of_a_job_that_is_not_known_yet_waits_for_it),
-        SUPPORT_ROOM_TEST(nobody_waits_for_ever_for_what_a_run_was),
-        SUPPORT_ROOM_TEST(a_start_by_the_calendar_is_not_repeated_before_the_clock_shows_its_time),
+        SUPPORT_ROOM_TEST(orphan_of_unknown_job_is_dropped_after_a_timeout),
+        SUPPORT_ROOM_TEST(calendar_start_is_not_resent_during_a_clock_jump),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,4 +1,5 @@
-// test_runner.c - the real runner: commands from start to end, through deaths of either process.
+// test_runner.c - tests the real runner process: running commands to completion, and surviving the death of
+// either process.
 #include "node/io/runner/runner.h"
 
 #include <fcntl.h>
@@ -25,7 +26,7 @@
 
 #define BIT(kind) (1u << (kind))
 
-// Feeds main/NAME and starts its present due time.
+// Defines job main/NAME with the shell command `text` and starts its current due time.
 static struct run_id run_shell(struct support_runner *runner, const char *name, const char *text)
 {
     struct definition definition = support_runner_definition(runner, name, text);
@@ -34,13 +35,13 @@ static struct run_id run_shell(struct support_runner *runner, const char *name, 
     return support_runner_run(runner, &start);
 }
 
-// STARTED is said after a moment even of a command that is no process yet. This one is, deaf to SIGTERM if it
-// shall be, and goes on until it is ended. Returns its pid.
-static pid_t run_until_ready(struct support_runner *runner, const char *name, bool is_deaf,
+// Starts a long-running command and waits for its first output, because STARTED may be sent before the
+// process exists. The command ignores SIGTERM if `ignores_term` is set. Returns its pid.
+static pid_t run_until_ready(struct support_runner *runner, const char *name, bool ignores_term,
                              struct run_id *ret_run)
 {
     char text[100];
-    snprintf(text, sizeof text, "%secho $$; exec sleep 1000 >&-", is_deaf ? "trap '' TERM; " : "");
+    snprintf(text, sizeof text, "%secho $$; exec sleep 1000 >&-", ignores_term ? "trap '' TERM; " : "");
     *ret_run = run_shell(runner, name, text);
     struct buffer output = support_runner_output(runner);
     pid_t pid = (pid_t)atol((const char *)output.data);
@@ -57,7 +58,7 @@ static const struct frame *run_to_end(struct support_runner *runner, const struc
     if (frame->kind == FRAME_STARTED)
         frame = support_runner_wait(runner, BIT(FRAME_ENDED));
     assert_int_equal(frame->kind, FRAME_ENDED);
-    support_runner_acknowledge(runner, &frame->run); // or it is told again
+    support_runner_acknowledge(runner, &frame->run); // otherwise the runner reports the end again
     return frame;
 }
 
@@ -68,7 +69,7 @@ static void write_file(const char *path, const char *text)
     close(fd);
 }
 
-static void it_greets_and_then_says_that_starts_are_accepted(void **state)
+static void runner_sends_hello_then_accepts_starts(void **state)
 {
     struct support_runner *runner = *state;
     const struct frame *frame = support_runner_wait(runner, BIT(FRAME_HELLO));
@@ -110,7 +111,7 @@ static void exit_zero_is_ok_and_a_signal_is_named(void **state)
     assert_int_equal(ended->exit_code, -1);
 }
 
-static void the_command_knows_its_run(void **state)
+static void command_gets_its_run_environment(void **state)
 {
     struct support_runner *runner = *state;
     struct definition definition = support_runner_definition(
@@ -149,12 +150,12 @@ static void a_command_that_cannot_be_executed_ends_failed_with_the_reason(void *
     assert_string_equal(reason_text(ended->reason).text, "unknown user no-such-user");
 }
 
-static void the_time_limit_asks_then_kills(void **state)
+static void timeout_sends_sigterm_then_sigkill(void **state)
 {
     struct support_runner *runner = *state;
     const struct frame *ended = NULL;
     struct definition definition;
-    // On a slow machine the limit may come before the trap is set.
+    // On a slow machine the timeout may fire before the trap is set, so retry with longer timeouts.
     for (unsigned limit_ms = 300; limit_ms < 5000 && (!ended || ended->signal != SIGKILL); limit_ms *= 2) {
         char name[32];
         snprintf(name, sizeof name, "stubborn%u", limit_ms);
@@ -174,14 +175,14 @@ static void the_time_limit_asks_then_kills(void **state)
     assert_int_equal(ended->signal, SIGTERM);
 }
 
-// Whoever executes a file that somebody else has a write lease on waits until that one lets go: a program
-// that does not answer, for anybody to have. Returns the descriptor that holds it.
+// Creates a program that hangs in exec without needing privileges: executing a file blocks while another
+// process holds a write lease on it. Returns the descriptor that holds the lease.
 static int make_held_program(const struct support_runner *runner, char path[SUPPORT_DIR_ROOM + 16])
 {
     snprintf(path, SUPPORT_DIR_ROOM + 16, "%s/held", runner->top);
     write_file(path, "#!/bin/sh\necho at last\n");
     assert_int_equal(chmod(path, 0755), 0);
-    signal(SIGIO, SIG_IGN); // says that somebody waits
+    signal(SIGIO, SIG_IGN); // SIGIO tells the lease holder that a process is waiting
     int held = open(path, O_RDONLY | O_CLOEXEC);
     assert_int_equal(fcntl(held, F_SETLEASE, F_WRLCK), 0);
     return held;
@@ -200,13 +201,13 @@ static struct run_id start_program(struct support_runner *runner, const char *na
     return support_runner_run(runner, &start);
 }
 
-static void a_program_that_does_not_answer_holds_up_its_own_job_alone(void **state)
+static void hanging_exec_blocks_only_its_own_job(void **state)
 {
     struct support_runner *runner = *state;
     char path[SUPPORT_DIR_ROOM + 16], name[NAME_ROOM];
     int held = make_held_program(runner, path);
     struct run_id waits = start_program(runner, "waits", path, 0);
-    for (int i = 0; i < 2 * STARTERS_COUNT; i++) { // more than are started at once
+    for (int i = 0; i < 2 * STARTERS_COUNT; i++) { // more runs than there are spawn threads
         snprintf(name, sizeof name, "waits%d", i);
         start_program(runner, name, path, 0);
     }
@@ -220,7 +221,7 @@ static void a_program_that_does_not_answer_holds_up_its_own_job_alone(void **sta
     snprintf(expected, sizeof expected, "access to the command hangs: %s", path);
     assert_string_equal(reason_text(ended->reason).text, expected);
 
-    support_runner_disconnect(runner); // the next network process hears of those that wait
+    support_runner_disconnect(runner); // the next network process is told about the blocked runs
     support_runner_connect(runner);
     while (!run_id_equal(&support_runner_wait(runner, BIT(FRAME_RUNNING))->run, &waits))
         continue;
@@ -232,7 +233,7 @@ static void a_program_that_does_not_answer_holds_up_its_own_job_alone(void **sta
     buffer_deinit(&output);
 }
 
-static void a_hangup_ends_nothing(void **state)
+static void sighup_is_ignored(void **state)
 {
     struct support_runner *runner = *state;
     kill(runner->pid, SIGHUP);
@@ -247,7 +248,7 @@ static void a_run_is_stopped_continued_and_cancelled(void **state)
     run_until_ready(runner, "long", false, &run);
     struct frame frame = {.kind = FRAME_SIGNAL, .run = run, .action = FRAME_STOP};
     support_runner_send(runner, &frame);
-    frame.action = FRAME_TERM; // a stopped command is continued to be able to obey
+    frame.action = FRAME_TERM; // the runner must continue a stopped command so that it can handle SIGTERM
     support_runner_send(runner, &frame);
     const struct frame *ended = support_runner_wait(runner, BIT(FRAME_ENDED));
     assert_int_equal(ended->status, LEDGER_CANCELLED);
@@ -260,7 +261,7 @@ static void a_run_is_stopped_continued_and_cancelled(void **state)
     assert_int_equal(ended->signal, SIGKILL);
 }
 
-// The pid a command wrote down.
+// Waits up to 10 s for a command to write a pid to `path`, and returns the pid.
 static pid_t read_pid(const char *path)
 {
     char text[32] = "";
@@ -283,13 +284,14 @@ static void wait_until_gone(pid_t pid)
     assert_int_equal(kill(pid, 0), -1);
 }
 
-static void what_a_run_leaves_behind_is_killed_wherever_it_went(void **state)
+static void leftover_processes_are_killed_even_in_other_sessions(void **state)
 {
     struct support_runner *runner = *state;
     char text[1024], first[SUPPORT_DIR_ROOM + 16], second[SUPPORT_DIR_ROOM + 16];
     snprintf(first, sizeof first, "%s/first", runner->top);
     snprintf(second, sizeof second, "%s/second", runner->top);
-    // One stays in the group; one leaves the session and its parents, with its environment cleared.
+    // One child stays in the process group. The other is reparented, starts a new session and clears its
+    // environment.
     snprintf(text, sizeof text,
              "sleep 1000 & echo $! >%s; (env -i setsid sh -c 'echo $$ >%s; exec sleep 1000' &) ; "
              "while [ ! -s %s ]; do sleep 0.02; done; exit 0",
@@ -301,7 +303,7 @@ static void what_a_run_leaves_behind_is_killed_wherever_it_went(void **state)
     wait_until_gone(read_pid(second));
 }
 
-static void a_new_network_process_finds_what_runs_and_what_ended(void **state)
+static void new_network_process_learns_of_active_and_ended_runs(void **state)
 {
     struct support_runner *runner = *state;
     char gate[SUPPORT_DIR_ROOM + 16], text[SUPPORT_DIR_ROOM + 100];
@@ -327,17 +329,17 @@ static void a_new_network_process_finds_what_runs_and_what_ended(void **state)
     }
     assert_true(live_seen && ended_seen);
     const struct frame *frame = support_runner_wait(runner, BIT(FRAME_ENDED));
-    struct run_id told = frame->run;
-    support_runner_acknowledge(runner, &told);
+    struct run_id reported = frame->run;
+    support_runner_acknowledge(runner, &reported);
     frame = support_runner_wait(runner, BIT(FRAME_ENDED));
-    assert_false(run_id_equal(&frame->run, &told));
+    assert_false(run_id_equal(&frame->run, &reported));
     support_runner_acknowledge(runner, &frame->run);
     support_runner_disconnect(runner);
     support_runner_connect(runner);
-    assert_false(support_runner_came(runner, BIT(FRAME_RUNNING) | BIT(FRAME_ENDED)));
+    assert_false(support_runner_saw(runner, BIT(FRAME_RUNNING) | BIT(FRAME_ENDED)));
 }
 
-static void of_a_run_that_said_nothing_only_the_end_is_kept(void **state)
+static void run_without_output_is_reported_only_as_ended(void **state)
 {
     struct support_runner *runner = *state;
     struct run_id silent = run_shell(runner, "silent", "exit 0");
@@ -347,45 +349,46 @@ static void of_a_run_that_said_nothing_only_the_end_is_kept(void **state)
     const struct frame *frame = support_runner_wait(runner, BIT(FRAME_RUNNING) | BIT(FRAME_ENDED));
     assert_int_equal(frame->kind, FRAME_ENDED);
     assert_true(run_id_equal(&frame->run, &silent));
-    run_shell(runner, "goes-on", "exec sleep 1000"); // told of although it says nothing
+    run_shell(runner, "goes-on", "exec sleep 1000"); // a live run is reported even without output
     assert_int_equal(runner->got.descriptor_count, 2);
 }
 
-static void what_is_not_kept_stays_in_the_pipes(void **state)
+static void unacknowledged_output_stays_in_the_pipes(void **state)
 {
     struct support_runner *runner = *state;
     char gate[SUPPORT_DIR_ROOM + 16], text[SUPPORT_DIR_ROOM + 100];
     snprintf(gate, sizeof gate, "%s/gate", runner->top);
     snprintf(text, sizeof text, "echo begin; while [ ! -e %s ]; do sleep 0.02; done; echo end", gate);
-    struct frame kept = {.kind = FRAME_KEPT, .taken = {4, 1000}};
+    struct frame kept = {.kind = FRAME_SAVED, .consumed = {4, 1000}};
     kept.run = run_shell(runner, "slow", text);
     struct pollfd pipe = {.fd = runner->got.descriptors[0], .events = POLLIN};
     assert_int_equal(poll(&pipe, 1, 20000), 1);
     support_runner_send(runner, &kept);
-    const struct frame *frame = support_runner_wait(runner, BIT(FRAME_TAKEN));
-    assert_true(frame->taken[0] == 4 && frame->taken[1] == 0); // what is not there cannot be taken
+    const struct frame *frame = support_runner_wait(runner, BIT(FRAME_DRAINED));
+    // The runner cannot release more bytes than were written
+    assert_true(frame->consumed[0] == 4 && frame->consumed[1] == 0);
     support_runner_send(runner, &kept);
-    frame = support_runner_wait(runner, BIT(FRAME_TAKEN));
-    assert_true(frame->taken[0] == 4 && frame->taken[1] == 0);
+    frame = support_runner_wait(runner, BIT(FRAME_DRAINED));
+    assert_true(frame->consumed[0] == 4 && frame->consumed[1] == 0);
     support_runner_disconnect(runner);
     support_runner_connect(runner);
     frame = support_runner_wait(runner, BIT(FRAME_RUNNING));
-    assert_true(frame->taken[0] == 4 && frame->taken[1] == 0);
+    assert_true(frame->consumed[0] == 4 && frame->consumed[1] == 0);
     write_file(gate, "");
     struct buffer output = support_runner_output(runner);
     assert_string_equal((const char *)output.data, "n\nend\n");
     buffer_deinit(&output);
-    kept.run.b[0] ^= 1; // unknown ones are nobody's
+    kept.run.b[0] ^= 1; // an unknown run id is ignored
     support_runner_send(runner, &kept);
-    assert_false(support_runner_came(runner, BIT(FRAME_TAKEN)));
+    assert_false(support_runner_saw(runner, BIT(FRAME_DRAINED)));
 }
 
-static void a_runner_that_was_killed_settles_what_was_open(void **state)
+static void restarted_runner_reports_open_runs_as_lost(void **state)
 {
     struct support_runner *runner = *state;
     char path[SUPPORT_DIR_ROOM + 16], text[3 * SUPPORT_DIR_ROOM];
     snprintf(path, sizeof path, "%s/orphan", runner->top);
-    // The leader dies with the runner; its child in another session does not.
+    // The group leader dies with the runner, but its child in another session survives.
     snprintf(text, sizeof text,
              "setsid sh -c 'echo $$ >%s; exec sleep 1000' & while [ ! -s %s ]; do sleep 0.02; done;"
              "sleep 1000",
@@ -413,7 +416,7 @@ static void a_runner_that_was_killed_settles_what_was_open(void **state)
             assert_true(frame->start.due_ms == start.due_ms);
         }
     }
-    // What started before the crash does not start again, whatever the generation.
+    // A run that started before the crash must not start again, even in a new generation.
     struct frame_start again = start;
     again.generation = 2;
     support_runner_define(runner, &runner->alice, &definition);
@@ -422,7 +425,7 @@ static void a_runner_that_was_killed_settles_what_was_open(void **state)
     assert_int_equal(frame->rule, 5);
 }
 
-static void a_malformed_frame_costs_the_network_process_and_no_job(void **state)
+static void malformed_frame_restarts_network_process_but_keeps_runs(void **state)
 {
     struct support_runner *runner = *state;
     struct run_id run;
@@ -433,7 +436,7 @@ static void a_malformed_frame_costs_the_network_process_and_no_job(void **state)
     const struct frame *frame = support_runner_wait(runner, BIT(FRAME_RUNNING));
     assert_true(run_id_equal(&frame->run, &run));
     assert_int_equal(kill(pid, 0), 0);
-    // Frames that only the runner may send, and descriptors from below, are no better.
+    // Runner-only frames and descriptors sent by the network process are rejected in the same way.
     int fds[2] = {STDIN_FILENO, STDOUT_FILENO};
     struct frame wrong = {.kind = FRAME_STARTED, .start = {.cause = FRAME_SCHEDULED, .attempt = 1}};
     assert_int_equal(link_send(&runner->link, &wrong, fds, 2), 0);
@@ -449,7 +452,7 @@ static void a_silent_network_process_is_replaced(void **state)
     struct link silent = runner->link;
     runner->link = (struct link){.fd = -1};
     int relay = runner->relay;
-    support_runner_connect(runner); // says nothing meanwhile
+    support_runner_connect(runner); // the old network process stays silent meanwhile
     support_runner_wait(runner, BIT(FRAME_HELLO));
     link_deinit(&silent);
     close(relay);
@@ -469,7 +472,7 @@ static void after_a_gap_nothing_starts_until_resume(void **state)
     assert_int_equal(frame->kind, FRAME_DENIED);
     assert_int_equal(frame->rule, 0);
     struct frame resume = {.kind = FRAME_RESUME, .boottime_ns = before_ns};
-    support_runner_send(runner, &resume); // it was sent before the gap ended
+    support_runner_send(runner, &resume); // ignored, because this RESUME predates the end of the gap
     frame = support_runner_try(runner, &start);
     assert_int_equal(frame->kind, FRAME_DENIED);
     resume.boottime_ns = clock_boottime_ns();
@@ -514,7 +517,7 @@ static void an_unknown_definition_is_asked_for_and_then_started(void **state)
 static void zones_are_read_for_the_network_process(void **state)
 {
     struct support_runner *runner = *state;
-    struct frame want = {.kind = FRAME_ZONE_WANT, .zone = "Europe/Berlin"};
+    struct frame want = {.kind = FRAME_ZONE_REQUEST, .zone = "Europe/Berlin"};
     support_runner_send(runner, &want);
     const struct frame *frame = support_runner_wait(runner, BIT(FRAME_ZONE));
     assert_string_equal(frame->zone, "Europe/Berlin");
@@ -546,12 +549,12 @@ static void a_signal_ends_the_commands_and_the_agent(void **state)
     assert_int_equal(WEXITSTATUS(status), 0);
     assert_int_equal(kill(pid, 0), -1);
     support_runner_start(runner);
-    ended = support_runner_wait(runner, BIT(FRAME_ENDED)); // nobody had acknowledged it
+    ended = support_runner_wait(runner, BIT(FRAME_ENDED)); // reported again because it was never acknowledged
     assert_true(run_id_equal(&ended->run, &run));
     assert_int_equal(ended->status, LEDGER_LOST);
 }
 
-static void a_second_signal_ends_it_at_once(void **state)
+static void second_signal_stops_the_agent_at_once(void **state)
 {
     struct support_runner *runner = *state;
     struct run_id run;
@@ -581,7 +584,7 @@ static int run_main(const char *directory)
     return WEXITSTATUS(status);
 }
 
-static void a_directory_serves_one_agent_and_must_be_one(void **state)
+static void state_directory_must_be_valid_and_not_in_use(void **state)
 {
     struct support_runner *runner = *state;
     char path[SUPPORT_DIR_ROOM + 32];
@@ -619,29 +622,29 @@ int main(int argc, char **argv)
         return 0;
 #define TEST(name) cmocka_unit_test_setup_teardown(name, support_runner_set_up, support_runner_tear_down)
     const struct CMUnitTest tests[] = {
-        TEST(it_greets_and_then_says_that_starts_are_accepted),
+        TEST(runner_sends_hello_then_accepts_starts),
         TEST(a_due_job_runs_and_its_output_and_end_come_back),
         TEST(exit_zero_is_ok_and_a_signal_is_named),
-        TEST(the_command_knows_its_run),
+        TEST(command_gets_its_run_environment),
         TEST(a_command_that_cannot_be_executed_ends_failed_with_the_reason),
-        TEST(the_time_limit_asks_then_kills),
-        TEST(a_program_that_does_not_answer_holds_up_its_own_job_alone),
-        TEST(a_hangup_ends_nothing),
+        TEST(timeout_sends_sigterm_then_sigkill),
+        TEST(hanging_exec_blocks_only_its_own_job),
+        TEST(sighup_is_ignored),
         TEST(a_run_is_stopped_continued_and_cancelled),
-        TEST(what_a_run_leaves_behind_is_killed_wherever_it_went),
-        TEST(a_new_network_process_finds_what_runs_and_what_ended),
-        TEST(of_a_run_that_said_nothing_only_the_end_is_kept),
-        TEST(what_is_not_kept_stays_in_the_pipes),
-        TEST(a_runner_that_was_killed_settles_what_was_open),
-        TEST(a_malformed_frame_costs_the_network_process_and_no_job),
+        TEST(leftover_processes_are_killed_even_in_other_sessions),
+        TEST(new_network_process_learns_of_active_and_ended_runs),
+        TEST(run_without_output_is_reported_only_as_ended),
+        TEST(unacknowledged_output_stays_in_the_pipes),
+        TEST(restarted_runner_reports_open_runs_as_lost),
+        TEST(malformed_frame_restarts_network_process_but_keeps_runs),
         TEST(a_silent_network_process_is_replaced),
         TEST(after_a_gap_nothing_starts_until_resume),
         TEST(a_start_that_waited_in_the_socket_is_stale),
         TEST(an_unknown_definition_is_asked_for_and_then_started),
         TEST(zones_are_read_for_the_network_process),
         TEST(a_signal_ends_the_commands_and_the_agent),
-        TEST(a_second_signal_ends_it_at_once),
-        TEST(a_directory_serves_one_agent_and_must_be_one),
+        TEST(second_signal_stops_the_agent_at_once),
+        TEST(state_directory_must_be_valid_and_not_in_use),
         TEST(the_control_socket_is_private_and_outlives_a_network_process),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

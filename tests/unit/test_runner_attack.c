@@ -1,5 +1,5 @@
-// test_runner_attack.c - a network process in wrong hands: what it may try about who said what is denied by
-// its rule, and nothing starts.
+// test_runner_attack.c - simulates a compromised network process that misuses signed records. The runner must
+// deny each start under the expected rule.
 #include <setjmp.h>
 #include <signal.h>
 #include <stdarg.h>
@@ -21,9 +21,9 @@
 
 #define BIT(kind) (1u << (kind))
 
-// --- rule 1: what is in force ------------------------------------------------
+// --- rule 1: only the current definition runs ---
 
-static void an_old_definition_after_a_newer_one(void **state)
+static void superseded_definition_is_denied(void **state)
 {
     struct support_runner *runner = *state;
     struct definition definition = support_runner_definition(runner, "job", "echo old");
@@ -33,7 +33,8 @@ static void an_old_definition_after_a_newer_one(void **state)
     struct frame_start new = support_attack_define(runner, &definition);
     support_attack_denied(runner, &old, 1, "another definition");
     support_attack_started(runner, &new);
-    // Fed again it stays old; fed to a runner that only knows the floor, too.
+    // Resending the old definition must not restore it, even after a restart that leaves only the rollback
+    // guard.
     definition.version = 1;
     definition.shell = "echo old";
     support_runner_define(runner, &runner->alice, &definition);
@@ -45,7 +46,7 @@ static void an_old_definition_after_a_newer_one(void **state)
     support_attack_denied(runner, &old, 1, "another definition");
 }
 
-static void a_deleted_job_and_a_life_that_is_over(void **state)
+static void deleted_job_and_old_incarnation_are_denied(void **state)
 {
     struct support_runner *runner = *state;
     struct definition definition = support_runner_definition(runner, "job", "true");
@@ -63,7 +64,7 @@ static void a_deleted_job_and_a_life_that_is_over(void **state)
     support_attack_denied(runner, &second, 1, "deleted");
 }
 
-static void a_paused_job_until_that_very_pause_is_lifted(void **state)
+static void paused_job_is_denied_until_each_pause_is_lifted(void **state)
 {
     struct support_runner *runner = *state;
     struct frame_start start = support_attack_define_plain(runner, "job");
@@ -92,7 +93,7 @@ static void a_paused_job_until_that_very_pause_is_lifted(void **state)
     support_attack_started(runner, &start);
 }
 
-static void a_pause_that_comes_after_its_resume_stops_nothing(void **state)
+static void pause_arriving_after_its_resume_has_no_effect(void **state)
 {
     struct support_runner *runner = *state;
     struct frame_start start = support_attack_define_plain(runner, "job");
@@ -112,7 +113,7 @@ static void a_pause_that_comes_after_its_resume_stops_nothing(void **state)
     buffer_deinit(&envelope);
 }
 
-static void what_this_build_cannot_do(void **state)
+static void unsupported_features_are_denied(void **state)
 {
     struct support_runner *runner = *state;
     static const char *const needs[] = {"landlock-profile"};
@@ -127,9 +128,9 @@ static void what_this_build_cannot_do(void **state)
     support_attack_denied(runner, &start, 6, "at-most-once");
 }
 
-// --- rule 2: who may say it --------------------------------------------------
+// --- rule 2: the signer must be authorized ---
 
-// A revocation of Bob that keeps `ids`.
+// Revokes Bob's key, except for the records in `ids`. Returns true if the runner accepts the revocation.
 static bool revoke_bob(struct support_runner *runner, const struct hash *ids, size_t count)
 {
     struct authority_entry entry = support_revoke(SUPPORT_BOB, support_attack_stamp());
@@ -141,7 +142,7 @@ static bool revoke_bob(struct support_runner *runner, const struct hash *ids, si
     return support_attack_entry(runner, entry);
 }
 
-static void a_revoked_signer_whose_deletes_still_count(void **state)
+static void revoked_signer_is_denied_but_kept_deletes_apply(void **state)
 {
     struct support_runner *runner = *state;
     struct definition definition = support_runner_definition(runner, "job", "true");
@@ -154,7 +155,7 @@ static void a_revoked_signer_whose_deletes_still_count(void **state)
     assert_true(revoke_bob(runner, keep, 2));
     support_attack_denied(runner, &start, 2, "signer revoked");
     support_attack_denied(runner, &gone, 1, "deleted");
-    // What the stolen key signs from now on is not even taken, whatever its date.
+    // New records signed with the revoked key are rejected, whatever their date.
     assert_false(support_attack_delete(runner, &runner->bob, "job", 2));
     definition.version = 2;
     support_runner_define(runner, &runner->bob, &definition);
@@ -167,7 +168,7 @@ static void a_revoked_signer_whose_deletes_still_count(void **state)
     support_attack_denied(runner, &start, 2, "signer revoked");
 }
 
-static void an_operator_whose_term_has_ended_runs_nothing_whatever_date_it_writes(void **state)
+static void expired_operator_is_denied_even_if_backdated(void **state)
 {
     struct support_runner *runner = *state;
     struct scope all = support_scope_all();
@@ -180,13 +181,13 @@ static void an_operator_whose_term_has_ended_runs_nothing_whatever_date_it_write
     struct envelope_signer carol = support_signer(&runner->trust.fleet, SUPPORT_CAROL);
     struct hash id = support_runner_define(runner, &carol, &definition);
     struct frame_start start = support_runner_due_start(runner, &id);
-    support_attack_denied(runner, &start, 2, "the term of its signer has ended");
-    entry.operator_.not_after_ms = clock_wall_ms() + 3600000; // a longer one
+    support_attack_denied(runner, &start, 2, "the signer's key has expired");
+    entry.operator_.not_after_ms = clock_wall_ms() + 3600000; // extend the term
     assert_true(support_attack_entry(runner, entry));
     support_attack_started(runner, &start);
 }
 
-static void a_definition_that_a_revocation_voids_gives_its_place_back(void **state)
+static void revoking_a_definition_restores_the_previous_one(void **state)
 {
     struct support_runner *runner = *state;
     struct definition definition = support_runner_definition(runner, "job", "true");
@@ -211,7 +212,7 @@ static struct envelope_signer make_carol(struct support_runner *runner, const st
     return support_signer(&runner->trust.fleet, SUPPORT_CAROL);
 }
 
-static void a_user_namespace_or_action_out_of_scope(void **state)
+static void user_namespace_or_action_out_of_scope_is_denied(void **state)
 {
     struct support_runner *runner = *state;
     static const char *const any[] = {"*"}, *const www[] = {"www"}, *const define_only[] = {"define"};
@@ -232,7 +233,7 @@ static void a_user_namespace_or_action_out_of_scope(void **state)
     id = support_runner_define(runner, &carol, &definition);
     assert_true(runner->got.frame.ok);
     start = support_runner_due_start(runner, &id);
-    // Her scope is narrowed to a user that is not the job's: the job keeps its place and does not run.
+    // Narrow Carol's scope to exclude the job's user. The definition stays current but must not run.
     scope.users = www;
     assert_true(support_attack_entry(runner, support_operator(SUPPORT_CAROL, &scope)));
     support_attack_denied(runner, &start, 2, "scope");
@@ -244,7 +245,7 @@ static void a_user_namespace_or_action_out_of_scope(void **state)
     assert_false(support_attack_pause(runner, &carol, &pause, &id));
 }
 
-static void a_node_outside_the_labels_of_the_scope(void **state)
+static void node_outside_the_scope_labels_is_denied(void **state)
 {
     struct support_runner *runner = *state;
     static const struct label web[] = {{"role", "web"}};
@@ -258,27 +259,28 @@ static void a_node_outside_the_labels_of_the_scope(void **state)
     support_attack_denied(runner, &start, 2, "scope");
 }
 
-static void a_body_with_a_bad_signature_or_somebody_elses(void **state)
+static void bad_signature_or_wrong_signer_is_rejected(void **state)
 {
     struct support_runner *runner = *state;
     struct definition definition = support_runner_definition(runner, "job", "true");
     struct buffer envelope = {0};
     support_sign_definition(&runner->alice, &definition, &envelope);
-    envelope.data[40] ^= 1; // in the signature
+    envelope.data[40] ^= 1; // corrupt the signature
     assert_false(support_runner_feed(runner, buffer_view(&envelope)));
     envelope.data[40] ^= 1;
-    envelope.data[envelope.size - 1] ^= 1; // in the body
+    envelope.data[envelope.size - 1] ^= 1; // corrupt the body
     assert_false(support_runner_feed(runner, buffer_view(&envelope)));
     envelope.data[envelope.size - 1] ^= 1;
     assert_true(support_runner_feed(runner, buffer_view(&envelope)));
     buffer_clear(&envelope);
     strcpy(definition.name, "by-node");
-    support_sign_definition(&runner->node, &definition, &envelope); // membership puts no commands anywhere
+    // A node key is not allowed to define jobs
+    support_sign_definition(&runner->node, &definition, &envelope);
     assert_false(support_runner_feed(runner, buffer_view(&envelope)));
     buffer_deinit(&envelope);
 }
 
-static void an_authority_log_with_a_gap_or_of_another_root(void **state)
+static void authority_entry_after_gap_or_by_other_root_is_rejected(void **state)
 {
     struct support_runner *runner = *state;
     struct scope all = support_scope_all();
@@ -297,7 +299,7 @@ static void an_authority_log_with_a_gap_or_of_another_root(void **state)
     buffer_deinit(&foreign);
 }
 
-static void what_the_machines_owner_forbids(void **state)
+static void local_policy_is_enforced(void **state)
 {
     struct support_runner *runner = *state;
     FILE *file = fopen(runner->policy, "w");
@@ -317,9 +319,9 @@ static void what_the_machines_owner_forbids(void **state)
     support_attack_denied(runner, &start, 2, "policy: line 2");
 }
 
-// --- everything else ---------------------------------------------------------
+// --- other attacks ---
 
-static void junk_in_every_form_starts_nothing(void **state)
+static void corrupt_frames_start_nothing(void **state)
 {
     struct support_runner *runner = *state;
     struct frame_start start = support_attack_define_plain(runner, "job");
@@ -327,30 +329,32 @@ static void junk_in_every_form_starts_nothing(void **state)
     struct buffer bytes = {0};
     uint64_t random = 1;
     frame_encode(&frame, &bytes);
-    for (int i = 0; i < 6; i++) { // each costs a network process; the back-off grows
+    // Few rounds, because each one restarts the network process with a longer backoff
+    for (int i = 0; i < 6; i++) {
         uint8_t copy[200];
         size_t size = bytes.size - (size_t)(i % 3);
         memcpy(copy, bytes.data, bytes.size);
         if (i % 3 == 0)
-            copy[1 + HASH_SIZE + 2] = 7; // the flag
+            copy[1 + HASH_SIZE + 2] = 7; // corrupt the boolean flag
         if (i == 3)
-            copy[0] = (uint8_t)support_random(&random) | 0x80; // the kind
+            copy[0] = (uint8_t)support_random(&random) | 0x80; // corrupt the frame kind
         assert_true(write(runner->link.fd, copy, size) == (ssize_t)size);
         support_runner_disconnect(runner);
         support_runner_connect(runner);
-        assert_false(support_runner_came(runner, BIT(FRAME_STARTED) | BIT(FRAME_ENDED) | BIT(FRAME_RUNNING)));
+        assert_false(support_runner_saw(runner, BIT(FRAME_STARTED) | BIT(FRAME_ENDED) | BIT(FRAME_RUNNING)));
     }
     buffer_deinit(&bytes);
 }
 
-static void records_of_kinds_that_are_not_its_business_are_refused(void **state)
+static void irrelevant_and_truncated_records_are_harmless(void **state)
 {
     struct support_runner *runner = *state;
     for (size_t i = 0; i < support_kind_count; i++) {
         struct buffer body = {0}, envelope = {0};
         support_body(support_kinds[i], &body);
         envelope_sign(&runner->node, support_kinds[i], buffer_view(&body), &envelope);
-        (void)support_runner_feed(runner, buffer_view(&envelope)); // survives, whatever it says
+        // The reply is irrelevant; the runner must not crash
+        (void)support_runner_feed(runner, buffer_view(&envelope));
         for (size_t size = 0; size < envelope.size; size += 7)
             (void)support_runner_feed(runner, bytes_of(envelope.data, size));
         buffer_deinit(&body);
@@ -360,22 +364,22 @@ static void records_of_kinds_that_are_not_its_business_are_refused(void **state)
     support_attack_started(runner, &start);
 }
 
-static void a_network_process_cannot_say_that_the_node_left(void **state)
+static void network_process_cannot_make_the_node_leave(void **state)
 {
     struct support_runner *runner = *state;
     struct frame_start start = support_attack_define_plain(runner, "job");
     support_runner_exit(runner, CHILD_STATUS_LEFT);
-    support_runner_connect(runner); // another one
+    support_runner_connect(runner); // the runner spawned a new network process
     support_attack_started(runner, &start);
     support_runner_stop(runner, SIGKILL);
-    support_runner_start(runner); // no mark was left
+    support_runner_start(runner); // starts normally, so the node was not marked as having left
 }
 
-static void a_node_that_a_person_asked_to_leave_ends(void **state)
+static void agent_exits_when_the_user_asks_it_to_leave(void **state)
 {
     struct support_runner *runner = *state;
     int status;
-    assert_int_equal(agent_dir_ask_to_leave(runner->directory), 0);
+    assert_int_equal(agent_dir_request_leave(runner->directory), 0);
     support_runner_exit(runner, CHILD_STATUS_LEFT);
     assert_int_equal(waitpid(runner->pid, &status, 0), runner->pid);
     runner->pid = 0;
@@ -386,14 +390,14 @@ static void a_node_that_a_person_asked_to_leave_ends(void **state)
     agent_dir_close(&dir);
 }
 
-static void what_a_person_took_back_or_asked_an_earlier_agent_counts_no_more(void **state)
+static void withdrawn_or_stale_leave_request_is_ignored(void **state)
 {
     struct support_runner *runner = *state;
-    assert_int_equal(agent_dir_ask_to_leave(runner->directory), 0);
-    agent_dir_take_back_leave(runner->directory);
+    assert_int_equal(agent_dir_request_leave(runner->directory), 0);
+    agent_dir_cancel_leave(runner->directory);
     support_runner_exit(runner, CHILD_STATUS_LEFT);
     support_runner_connect(runner);
-    assert_int_equal(agent_dir_ask_to_leave(runner->directory), 0);
+    assert_int_equal(agent_dir_request_leave(runner->directory), 0);
     support_runner_stop(runner, SIGKILL);
     support_runner_start(runner);
     support_runner_exit(runner, CHILD_STATUS_LEFT);
@@ -406,24 +410,24 @@ int main(int argc, char **argv)
         return 0;
 #define TEST(name) cmocka_unit_test_setup_teardown(name, support_runner_set_up, support_runner_tear_down)
     const struct CMUnitTest tests[] = {
-        TEST(a_network_process_cannot_say_that_the_node_left),
-        TEST(a_node_that_a_person_asked_to_leave_ends),
-        TEST(what_a_person_took_back_or_asked_an_earlier_agent_counts_no_more),
-        TEST(an_old_definition_after_a_newer_one),
-        TEST(a_deleted_job_and_a_life_that_is_over),
-        TEST(a_paused_job_until_that_very_pause_is_lifted),
-        TEST(a_pause_that_comes_after_its_resume_stops_nothing),
-        TEST(what_this_build_cannot_do),
-        TEST(a_revoked_signer_whose_deletes_still_count),
-        TEST(an_operator_whose_term_has_ended_runs_nothing_whatever_date_it_writes),
-        TEST(a_definition_that_a_revocation_voids_gives_its_place_back),
-        TEST(a_user_namespace_or_action_out_of_scope),
-        TEST(a_node_outside_the_labels_of_the_scope),
-        TEST(a_body_with_a_bad_signature_or_somebody_elses),
-        TEST(an_authority_log_with_a_gap_or_of_another_root),
-        TEST(what_the_machines_owner_forbids),
-        TEST(junk_in_every_form_starts_nothing),
-        TEST(records_of_kinds_that_are_not_its_business_are_refused),
+        TEST(network_process_cannot_make_the_node_leave),
+        TEST(agent_exits_when_the_user_asks_it_to_leave),
+        TEST(withdrawn_or_stale_leave_request_is_ignored),
+        TEST(superseded_definition_is_denied),
+        TEST(deleted_job_and_old_incarnation_are_denied),
+        TEST(paused_job_is_denied_until_each_pause_is_lifted),
+        TEST(pause_arriving_after_its_resume_has_no_effect),
+        TEST(unsupported_features_are_denied),
+        TEST(revoked_signer_is_denied_but_kept_deletes_apply),
+        TEST(expired_operator_is_denied_even_if_backdated),
+        TEST(revoking_a_definition_restores_the_previous_one),
+        TEST(user_namespace_or_action_out_of_scope_is_denied),
+        TEST(node_outside_the_scope_labels_is_denied),
+        TEST(bad_signature_or_wrong_signer_is_rejected),
+        TEST(authority_entry_after_gap_or_by_other_root_is_rejected),
+        TEST(local_policy_is_enforced),
+        TEST(corrupt_frames_start_nothing),
+        TEST(irrelevant_and_truncated_records_are_harmless),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

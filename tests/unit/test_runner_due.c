@@ -1,5 +1,5 @@
-// test_runner_due.c - a network process in wrong hands: what it may try about where, when and how often is
-// denied by its rule, and nothing starts.
+// test_runner_due.c - simulates a compromised network process that starts jobs on the wrong node, at the
+// wrong time or too often. The runner must deny each start under the expected rule.
 #include <setjmp.h>
 #include <signal.h>
 #include <stdarg.h>
@@ -15,9 +15,9 @@
 #include "tests/unit/support_attack.h"
 #include "tests/unit/support_nodes.h"
 
-// --- rule 3: for whom --------------------------------------------------------
+// --- rule 3: on which node ---
 
-static void another_selector_node_or_target(void **state)
+static void wrong_selector_node_or_target_is_denied(void **state)
 {
     struct support_runner *runner = *state;
     static const struct label web[] = {{"role", "web"}}, storage[] = {{"role", "storage"}};
@@ -39,7 +39,7 @@ static void another_selector_node_or_target(void **state)
     definition = support_runner_definition(runner, "here", "true");
     definition.where = (struct labels){storage, 1};
     start = support_attack_define(runner, &definition);
-    start.targeted = true; // would make a second occurrence of the same due time
+    start.targeted = true; // this would create a second occurrence for the same due time
     support_attack_denied(runner, &start, 3, "one node");
     start.targeted = false;
     support_attack_started(runner, &start);
@@ -51,7 +51,7 @@ static void another_selector_node_or_target(void **state)
     support_attack_started(runner, &start);
 }
 
-static void a_node_that_relabels_itself(void **state)
+static void node_cannot_relabel_itself(void **state)
 {
     struct support_runner *runner = *state;
     static const struct label web[] = {{"role", "web"}};
@@ -78,7 +78,7 @@ static void a_node_that_relabels_itself(void **state)
     support_runner_feed(runner, buffer_view(&admitted.bytes));
     support_runner_feed(runner, buffer_view(&keys.bytes));
     support_attack_denied(runner, &start, 3, "selector");
-    // An operator may relabel it.
+    // An operator is allowed to change the node's labels.
     struct support_envelope record = support_sign_node(&runner->alice, SUPPORT_RUNNER_NODE, &labels, 2, 1);
     assert_true(support_runner_feed(runner, buffer_view(&record.bytes)));
     start.due_ms = support_runner_due();
@@ -94,9 +94,9 @@ static void a_node_that_relabels_itself(void **state)
     support_envelope_deinit(&record);
 }
 
-// --- rule 4: when ------------------------------------------------------------
+// --- rule 4: at what time ---
 
-static void a_due_time_that_is_none_or_in_the_future_or_too_old(void **state)
+static void invalid_future_or_stale_due_time_is_denied(void **state)
 {
     struct support_runner *runner = *state;
     struct definition definition = support_runner_definition(runner, "job", "true");
@@ -121,7 +121,7 @@ static void a_due_time_that_is_none_or_in_the_future_or_too_old(void **state)
     start.cause = FRAME_EVENT;
     support_attack_denied(runner, &start, 4, "cannot have another cause");
     start.cause = FRAME_SCHEDULED;
-    start.cause_record.b[0] = 1; // would make a second occurrence of the same due time
+    start.cause_record.b[0] = 1; // this would create a second occurrence for the same due time
     support_attack_denied(runner, &start, 4, "cannot have another cause");
     start.cause_record.b[0] = 0;
     support_attack_started(runner, &start);
@@ -145,7 +145,7 @@ static void lateness_within_the_window_or_after_waiting_is_accepted(void **state
     start = support_attack_define(runner, &definition);
     start.due_ms -= 2 * 60000;
     support_attack_denied(runner, &start, 4, "late");
-    start.attempt = 2; // a retry: the first attempt took its time
+    start.attempt = 2; // a retry may be late, because the first attempt took time
     start.cause = FRAME_RETRY;
     support_attack_started(runner, &start);
 }
@@ -185,7 +185,7 @@ static void nothing_begins_after_its_deadline(void **state)
     start.cause = FRAME_SCHEDULED;
     support_attack_started(runner, &start);
     start.due_ms = instants_ms[0];
-    start.attempt = 2; // a retry: the first attempt began in time
+    start.attempt = 2; // a retry is allowed, because the first attempt started in time
     start.cause = FRAME_RETRY;
     support_attack_started(runner, &start);
 }
@@ -196,7 +196,7 @@ static void jitter_and_spread_make_the_window_wider(void **state)
     struct definition definition = support_runner_definition(runner, "job", "true");
     definition.catch_up = DEFINITION_CATCH_UP_NONE;
     definition.jitter_ms = 3 * 60000;
-    definition.catch_up_spread_ms = 20 * 60000; // of what is caught up, and nothing is
+    definition.catch_up_spread_ms = 20 * 60000; // applies only to catch-up runs, which are disabled here
     struct frame_start start = support_attack_define(runner, &definition);
     start.due_ms -= 5 * 60000;
     support_attack_denied(runner, &start, 4, "late");
@@ -212,7 +212,7 @@ static void jitter_and_spread_make_the_window_wider(void **state)
     support_attack_started(runner, &start);
 }
 
-static void an_interval_from_the_end_of_a_run_cannot_be_hurried(void **state)
+static void from_end_interval_cannot_start_early(void **state)
 {
     struct support_runner *runner = *state;
     struct definition definition = support_runner_definition(runner, "job", "true");
@@ -221,7 +221,7 @@ static void an_interval_from_the_end_of_a_run_cannot_be_hurried(void **state)
     definition.triggers = &after;
     struct frame_start start = support_attack_define(runner, &definition);
     int64_t now_ms = clock_wall_ms();
-    start.due_ms = stamp_wall_ms(definition.since) + 19 * 60000; // the first is due after twenty
+    start.due_ms = stamp_wall_ms(definition.since) + 19 * 60000; // the first run is due after 20 minutes
     support_attack_denied(runner, &start, 4, "has not begun");
     start.due_ms = now_ms + 5000;
     support_attack_denied(runner, &start, 4, "by this node's clock");
@@ -230,17 +230,17 @@ static void an_interval_from_the_end_of_a_run_cannot_be_hurried(void **state)
     support_attack_denied(runner, &start, 4, "cannot have another cause");
     start.cause_record.b[0] = 0;
     support_attack_started(runner, &start);
-    start.due_ms -= 25 * 60000; // another due time: the ledger may say what it will
+    start.due_ms -= 25 * 60000; // a different due time, which a forged ledger could justify
     support_attack_denied(runner, &start, 4, "its period is");
     start.due_ms += 25 * 60000 + 1;
     support_attack_denied(runner, &start, 4, "its period is");
     start.attempt = 2;
     support_attack_denied(runner, &start, 4, "its period is");
-    start.due_ms -= 1; // an attempt of the one that started
+    start.due_ms -= 1; // a retry of the occurrence that started
     support_attack_started(runner, &start);
 }
 
-static void a_clock_that_is_said_to_be_wrong_hurries_nothing(void **state)
+static void claimed_clock_offset_cannot_speed_up_a_job(void **state)
 {
     struct support_runner *runner = *state;
     struct definition definition = support_runner_definition(runner, "job", "true");
@@ -258,7 +258,7 @@ static void a_clock_that_is_said_to_be_wrong_hurries_nothing(void **state)
     start.clock_offset_ms = 20 * 60000;
     support_attack_started(runner, &start);
     start.due_ms += 60000;
-    start.clock_offset_ms += 60000; // whatever it makes of the clock: a third within a minute
+    start.clock_offset_ms += 60000; // a third start within a minute is denied whatever the claimed offset
     support_attack_denied(runner, &start, 4, "only once per period");
     definition = support_runner_definition(runner, "calendar", "true");
     definition.triggers = &cron;
@@ -275,7 +275,7 @@ static void a_clock_that_is_said_to_be_wrong_hurries_nothing(void **state)
     support_attack_denied(runner, &start, 4, "reported to be wrong");
 }
 
-static void a_zone_that_is_unknown_here_and_a_local_one_for_any_node(void **state)
+static void unknown_zone_and_unpinned_local_zone_are_denied(void **state)
 {
     struct support_runner *runner = *state;
     struct definition definition = support_runner_definition(runner, "job", "true");
@@ -290,7 +290,7 @@ static void a_zone_that_is_unknown_here_and_a_local_one_for_any_node(void **stat
     support_attack_denied(runner, &start, 4, "local");
 }
 
-static struct order some_order(const char *name)
+static struct order some_request(const char *name)
 {
     struct order order = {.action = ORDER_RUN,
                           .namespace_name = "main",
@@ -304,13 +304,13 @@ static struct order some_order(const char *name)
     return order;
 }
 
-static struct frame_start order_start(struct support_runner *runner, const struct order *order,
-                                      const struct hash *definition)
+static struct frame_start request_start(struct support_runner *runner, const struct order *order,
+                                        const struct hash *definition)
 {
     struct buffer envelope = {0};
     struct frame_start start = {.definition = *definition,
-                                .trigger = FRAME_TRIGGER_ORDER,
-                                .cause = FRAME_ORDERED,
+                                .trigger = FRAME_TRIGGER_MANUAL,
+                                .cause = FRAME_MANUAL,
                                 .attempt = 1,
                                 .generation = 1,
                                 .cause_record = support_sign_order(&runner->alice, order, &envelope).hash};
@@ -319,14 +319,14 @@ static struct frame_start order_start(struct support_runner *runner, const struc
     return start;
 }
 
-static void an_order_runs_once_for_its_job_its_nodes_and_its_window(void **state)
+static void run_request_is_bound_to_job_nodes_and_window(void **state)
 {
     struct support_runner *runner = *state;
     struct definition definition = support_runner_definition(runner, "job", "true");
     struct hash job = support_attack_define(runner, &definition).definition,
                 other = support_attack_define_plain(runner, "other").definition;
-    struct order order = some_order("job");
-    struct frame_start start = order_start(runner, &order, &job);
+    struct order order = some_request("job");
+    struct frame_start start = request_start(runner, &order, &job);
     start.due_ms = 1000;
     support_attack_denied(runner, &start, 4, "cannot have a due time");
     start.due_ms = 0;
@@ -335,35 +335,35 @@ static void an_order_runs_once_for_its_job_its_nodes_and_its_window(void **state
     start.definition = job;
     support_attack_started(runner, &start);
     support_attack_denied(runner, &start, 5, "has already started");
-    start.targeted = true; // the same order under another name
+    start.targeted = true; // the same request disguised as a different occurrence
     start.generation = 2;
     support_attack_denied(runner, &start, 5, "has already started");
     support_runner_stop(runner, SIGKILL);
     support_runner_start(runner);
     support_attack_define(runner, &definition);
-    start = order_start(runner, &order, &job);
+    start = request_start(runner, &order, &job);
     support_attack_denied(runner, &start, 5, "has already started");
 
     const struct node_id stranger = {{1}};
-    order = some_order("job");
+    order = some_request("job");
     order.targets = &stranger;
     order.target_count = 1;
-    start = order_start(runner, &order, &job);
+    start = request_start(runner, &order, &job);
     support_attack_denied(runner, &start, 3, "other nodes");
-    order = some_order("job");
+    order = some_request("job");
     order.not_before_ms += 300000;
-    start = order_start(runner, &order, &job);
+    start = request_start(runner, &order, &job);
     support_attack_denied(runner, &start, 4, "for a later time");
-    order = some_order("job");
+    order = some_request("job");
     order.not_before_ms -= 600000;
     order.not_after_ms = clock_wall_ms() - 1000;
-    start = order_start(runner, &order, &job);
+    start = request_start(runner, &order, &job);
     support_attack_denied(runner, &start, 4, "request has expired");
-    order = some_order("job");
+    order = some_request("job");
     order.life = 3;
-    start = order_start(runner, &order, &job);
+    start = request_start(runner, &order, &job);
     support_attack_denied(runner, &start, 4, "another incarnation");
-    start.cause_record.b[0] ^= 1; // nobody ever ordered that
+    start.cause_record.b[0] ^= 1; // a run request that was never signed
     assert_int_equal(support_runner_try(runner, &start)->kind, FRAME_NEED);
 }
 
@@ -375,14 +375,15 @@ static void a_backfill_starts_the_due_times_of_its_range_once(void **state)
     definition.triggers = &minutely;
     struct hash job = support_attack_define(runner, &definition).definition;
     int64_t last_ms = clock_wall_ms() / 60000 * 60000;
-    struct order order = some_order("job");
-    order.from_ms = last_ms - 200 * 60000LL; // before the job was made
+    struct order order = some_request("job");
+    order.from_ms = last_ms - 200 * 60000LL; // before the job was created
     order.until_ms = last_ms - 100 * 60000LL;
-    struct frame_start start = order_start(runner, &order, &job);
-    support_attack_denied(runner, &start, 4, "for past due times"); // not a run beside them
+    struct frame_start start = request_start(runner, &order, &job);
+    // A backfill request cannot start an ordinary manual run
+    support_attack_denied(runner, &start, 4, "for past due times");
     start.trigger = 0;
     start.due_ms = last_ms - 150 * 60000LL;
-    support_attack_denied(runner, &start, 4, "cannot have another cause"); // under a false flag
+    support_attack_denied(runner, &start, 4, "cannot have another cause"); // the start names the wrong cause
     start.cause = FRAME_BACKFILL;
     start.due_ms += 1000;
     support_attack_denied(runner, &start, 4, "no trigger");
@@ -403,16 +404,16 @@ static void a_backfill_starts_the_due_times_of_its_range_once(void **state)
     start.trigger = 1;
     support_attack_denied(runner, &start, 4, "no trigger 2");
 
-    order = some_order("job"); // says nothing of due times
-    start = order_start(runner, &order, &job);
+    order = some_request("job"); // a plain request without a backfill range
+    start = request_start(runner, &order, &job);
     start.trigger = 0;
     start.cause = FRAME_BACKFILL;
     start.due_ms = last_ms - 60000;
     support_attack_denied(runner, &start, 4, "other due times");
-    order = some_order("other");
+    order = some_request("other");
     order.from_ms = last_ms - 60000;
     order.until_ms = last_ms + 600000;
-    start = order_start(runner, &order, &job);
+    start = request_start(runner, &order, &job);
     start.trigger = 0;
     start.cause = FRAME_BACKFILL;
     start.due_ms = last_ms - 60000;
@@ -421,9 +422,9 @@ static void a_backfill_starts_the_due_times_of_its_range_once(void **state)
     support_attack_denied(runner, &start, 4, "by this node's clock");
 }
 
-// --- rule 5: how often -------------------------------------------------------
+// --- rule 5: how often ---
 
-static void the_same_occurrence_twice_and_attempt_99(void **state)
+static void duplicate_or_excess_attempt_is_denied(void **state)
 {
     struct support_runner *runner = *state;
     struct definition definition = support_runner_definition(runner, "job", "true");
@@ -436,7 +437,7 @@ static void the_same_occurrence_twice_and_attempt_99(void **state)
     start.attempt = 2;
     support_attack_started(runner, &start);
     support_attack_denied(runner, &start, 5, "has already started");
-    start.generation = 7; // another run id, the same attempt
+    start.generation = 7; // a different run id for the same attempt
     support_attack_denied(runner, &start, 5, "has already started");
     start.attempt = 1;
     support_attack_denied(runner, &start, 5, "has already started");
@@ -466,7 +467,7 @@ static void a_busy_job_runs_once_at_a_time_unless_it_may_overlap(void **state)
     support_attack_denied(runner, &start, 5, "busy: 64 of at most 64");
 }
 
-// --- parts -------------------------------------------------------------------
+// --- fan-out tasks ---
 
 static struct frame_start define_parts(struct support_runner *runner, const char *name, const char *text,
                                        struct parts parts)
@@ -476,7 +477,7 @@ static struct frame_start define_parts(struct support_runner *runner, const char
     return support_attack_define(runner, &definition);
 }
 
-static void only_the_parts_of_the_definition_start_and_each_once(void **state)
+static void only_defined_tasks_start_and_each_only_once(void **state)
 {
     struct support_runner *runner = *state;
     struct frame_start start = support_attack_define_plain(runner, "plain");
@@ -484,7 +485,7 @@ static void only_the_parts_of_the_definition_start_and_each_once(void **state)
     support_attack_denied(runner, &start, 3, "0 numbered tasks");
     start = define_parts(runner, "job", "echo $KATYDID_SHARD/$KATYDID_SHARDS",
                          (struct parts){.kind = PARTS_SHARDS, .count = 3});
-    support_attack_denied(runner, &start, 3, "3 numbered tasks"); // the whole
+    support_attack_denied(runner, &start, 3, "3 numbered tasks"); // the fan-out run itself cannot be started
     start.part = (struct parts_place){4, 4};
     support_attack_denied(runner, &start, 3, "not 4");
     start.part = (struct parts_place){3, 3};
@@ -495,8 +496,8 @@ static void only_the_parts_of_the_definition_start_and_each_once(void **state)
     assert_int_equal(support_runner_wait(runner, 1u << FRAME_ENDED)->start.part.number, 3);
     support_attack_denied(runner, &start, 5, "has already started");
 
-    struct order order = some_order("job");
-    start = order_start(runner, &order, &start.definition);
+    struct order order = some_request("job");
+    start = request_start(runner, &order, &start.definition);
     support_attack_denied(runner, &start, 3, "3 numbered tasks");
     for (start.part = (struct parts_place){1, 3}; start.part.number <= 3; start.part.number++) {
         support_attack_started(runner, &start);
@@ -504,7 +505,7 @@ static void only_the_parts_of_the_definition_start_and_each_once(void **state)
     }
 }
 
-static void shards_run_side_by_side_and_a_part_is_known_after_a_restart(void **state)
+static void shards_run_in_parallel_and_keep_their_number_after_restart(void **state)
 {
     struct support_runner *runner = *state;
     struct frame_start start =
@@ -527,15 +528,15 @@ static void shards_run_side_by_side_and_a_part_is_known_after_a_restart(void **s
     assert_true(lost->start.part.number == 1 && lost->start.part.count == 2);
 }
 
-static void a_rollout_names_its_node_and_may_come_late_and_often(void **state)
+static void rolling_task_needs_a_target_and_may_be_late_or_repeated(void **state)
 {
     struct support_runner *runner = *state;
     struct frame_start start = define_parts(runner, "job", "true", (struct parts){.kind = PARTS_ROLLING});
     support_attack_denied(runner, &start, 3, "rolling");
-    struct order order = some_order("job");
+    struct order order = some_request("job");
     order.not_before_ms -= CHECK_DAY_MS;
     order.not_after_ms = clock_wall_ms() - 23 * CHECK_HOUR_MS;
-    start = order_start(runner, &order, &start.definition);
+    start = request_start(runner, &order, &start.definition);
     start.targeted = true;
     support_attack_started(runner, &start);
     start.attempt = LIMIT_ATTEMPT_MAX;
@@ -550,23 +551,23 @@ int main(int argc, char **argv)
         return 0;
 #define TEST(name) cmocka_unit_test_setup_teardown(name, support_runner_set_up, support_runner_tear_down)
     const struct CMUnitTest tests[] = {
-        TEST(another_selector_node_or_target),
-        TEST(a_node_that_relabels_itself),
-        TEST(a_due_time_that_is_none_or_in_the_future_or_too_old),
-        TEST(an_interval_from_the_end_of_a_run_cannot_be_hurried),
+        TEST(wrong_selector_node_or_target_is_denied),
+        TEST(node_cannot_relabel_itself),
+        TEST(invalid_future_or_stale_due_time_is_denied),
+        TEST(from_end_interval_cannot_start_early),
         TEST(lateness_within_the_window_or_after_waiting_is_accepted),
         TEST(no_attempt_begins_after_the_total_limit),
         TEST(nothing_begins_after_its_deadline),
-        TEST(a_clock_that_is_said_to_be_wrong_hurries_nothing),
+        TEST(claimed_clock_offset_cannot_speed_up_a_job),
         TEST(jitter_and_spread_make_the_window_wider),
-        TEST(a_zone_that_is_unknown_here_and_a_local_one_for_any_node),
+        TEST(unknown_zone_and_unpinned_local_zone_are_denied),
         TEST(a_backfill_starts_the_due_times_of_its_range_once),
-        TEST(an_order_runs_once_for_its_job_its_nodes_and_its_window),
-        TEST(the_same_occurrence_twice_and_attempt_99),
+        TEST(run_request_is_bound_to_job_nodes_and_window),
+        TEST(duplicate_or_excess_attempt_is_denied),
         TEST(a_busy_job_runs_once_at_a_time_unless_it_may_overlap),
-        TEST(only_the_parts_of_the_definition_start_and_each_once),
-        TEST(shards_run_side_by_side_and_a_part_is_known_after_a_restart),
-        TEST(a_rollout_names_its_node_and_may_come_late_and_often),
+        TEST(only_defined_tasks_start_and_each_only_once),
+        TEST(shards_run_in_parallel_and_keep_their_number_after_restart),
+        TEST(rolling_task_needs_a_target_and_may_be_late_or_repeated),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

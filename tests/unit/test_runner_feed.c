@@ -1,4 +1,5 @@
-// test_runner_feed.c - what the runner is shown: proofs before what they prove, and all that stops jobs.
+// test_runner_feed.c - tests which records are sent to the runner: proofs before the records that they prove,
+// and every pause and deletion.
 #include "node/core/self/runner_feed.h"
 #include "proto/change.h"
 #include "tests/unit/support_nodes.h"
@@ -10,67 +11,67 @@
 
 #include <cmocka.h>
 
-static struct support_room *const room = &support_room_fixture;
+static struct support_room *const core = &support_room_fixture;
 
-// The kinds of the records that it is shown, in order, and nothing else.
-static void is_shown(const enum envelope_kind *kinds, size_t count)
+// Asserts that the runner was sent exactly these kinds of records, in this order.
+static void assert_sent(const enum envelope_kind *kinds, size_t count)
 {
     const struct frame *frame;
     struct envelope envelope;
     for (size_t i = 0; i < count; i++) {
-        frame = support_room_next_frame(room, FRAME_RECORD);
+        frame = support_room_next_frame(core, FRAME_RECORD);
         assert_non_null(frame);
         assert_int_equal(envelope_parse(frame->data, &envelope), 0);
         assert_int_equal(envelope.kind, kinds[i]);
     }
-    assert_null(support_room_next_frame(room, FRAME_RECORD));
+    assert_null(support_room_next_frame(core, FRAME_RECORD));
 }
 
-static struct hash take(struct support_record record)
+static struct hash ingest(struct support_record record)
 {
     const struct hash id = record.id.hash;
-    support_room_take(room, record);
+    support_room_add_record(core, record);
     return id;
 }
 
-static void pauses_and_deletions_are_shown_and_definitions_are_not(void **state)
+static void pauses_and_deletions_are_sent_but_not_definitions(void **state)
 {
     (void)state;
     static const enum envelope_kind stops[] = {ENVELOPE_DELETE, ENVELOPE_PAUSE};
-    const struct support_table *paper = &room->paper;
-    (void)take(support_define(paper, &paper->alice, "b", 1, 1));
-    (void)take(support_define(paper, &paper->alice, "a", 1, 1));
-    (void)take(support_pause(paper, &paper->alice, "b", 1, 10));
-    (void)take(support_delete(paper, &paper->alice, "a", 2, 1000));
-    runner_feed_stops(&room->self);
-    is_shown(stops, COUNT_OF(stops));
+    const struct support_table *paper = &core->keys;
+    (void)ingest(support_define(paper, &paper->alice, "b", 1, 1));
+    (void)ingest(support_define(paper, &paper->alice, "a", 1, 1));
+    (void)ingest(support_pause(paper, &paper->alice, "b", 1, 10));
+    (void)ingest(support_delete(paper, &paper->alice, "a", 2, 1000));
+    runner_feed_stops(&core->self);
+    assert_sent(stops, COUNT_OF(stops));
 }
 
-static void the_log_of_trust_comes_first_after_a_start(void **state)
+static void authority_log_is_sent_first_at_startup(void **state)
 {
     (void)state;
     static const enum envelope_kind all[] = {ENVELOPE_AUTHORITY, ENVELOPE_AUTHORITY, ENVELOPE_NODE,
                                              ENVELOPE_KEYS, ENVELOPE_PAUSE};
-    const struct support_table *paper = &room->paper;
-    (void)take(support_define(paper, &paper->alice, "b", 1, 1));
-    (void)take(support_pause(paper, &paper->alice, "b", 1, 10));
-    runner_feed_all(&room->self);
-    is_shown(all, COUNT_OF(all));
+    const struct support_table *paper = &core->keys;
+    (void)ingest(support_define(paper, &paper->alice, "b", 1, 1));
+    (void)ingest(support_pause(paper, &paper->alice, "b", 1, 10));
+    runner_feed_all(&core->self);
+    assert_sent(all, COUNT_OF(all));
 }
 
-static void a_definition_is_shown_when_it_is_asked_for(void **state)
+static void definition_is_sent_on_request(void **state)
 {
     (void)state;
     static const enum envelope_kind one[] = {ENVELOPE_DEFINITION};
-    const struct hash id = take(support_define(&room->paper, &room->paper.alice, "a", 1, 1));
+    const struct hash id = ingest(support_define(&core->keys, &core->keys.alice, "a", 1, 1));
     const struct hash unknown = {{1}};
-    runner_feed_record(&room->self, &id);
-    is_shown(one, 1);
-    runner_feed_record(&room->self, &unknown);
-    is_shown(NULL, 0);
+    runner_feed_record(&core->self, &id);
+    assert_sent(one, 1);
+    runner_feed_record(&core->self, &unknown);
+    assert_sent(NULL, 0);
 }
 
-static void an_event_of_a_node_comes_behind_what_proves_the_node(void **state)
+static void node_event_is_sent_after_the_node_identity(void **state)
 {
     (void)state;
     static const enum envelope_kind proven[] = {ENVELOPE_NODE, ENVELOPE_KEYS, ENVELOPE_EVENT};
@@ -80,13 +81,13 @@ static void an_event_of_a_node_comes_behind_what_proves_the_node(void **state)
                                  .namespace_name = "main",
                                  .name = "deploy"};
     struct buffer body = {0}, envelope = {0};
-    struct intake_note note;
+    struct intake_result note;
     event_record_encode(&event, &body);
-    envelope_sign(&room->self.signer, ENVELOPE_EVENT, buffer_view(&body), &envelope);
-    assert_int_equal(intake_record(&room->intake, buffer_view(&envelope), INTAKE_PERSON, &note), 0);
-    support_room_forget(room);
-    runner_feed_record(&room->self, &note.id.hash);
-    is_shown(proven, COUNT_OF(proven));
+    envelope_sign(&core->self.signer, ENVELOPE_EVENT, buffer_view(&body), &envelope);
+    assert_int_equal(intake_record(&core->intake, buffer_view(&envelope), INTAKE_CLIENT, &note), 0);
+    support_room_drain(core);
+    runner_feed_record(&core->self, &note.id.hash);
+    assert_sent(proven, COUNT_OF(proven));
     buffer_deinit(&envelope);
     buffer_deinit(&body);
 }
@@ -94,10 +95,10 @@ static void an_event_of_a_node_comes_behind_what_proves_the_node(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        SUPPORT_ROOM_TEST(pauses_and_deletions_are_shown_and_definitions_are_not),
-        SUPPORT_ROOM_TEST(the_log_of_trust_comes_first_after_a_start),
-        SUPPORT_ROOM_TEST(a_definition_is_shown_when_it_is_asked_for),
-        SUPPORT_ROOM_TEST(an_event_of_a_node_comes_behind_what_proves_the_node),
+        SUPPORT_ROOM_TEST(pauses_and_deletions_are_sent_but_not_definitions),
+        SUPPORT_ROOM_TEST(authority_log_is_sent_first_at_startup),
+        SUPPORT_ROOM_TEST(definition_is_sent_on_request),
+        SUPPORT_ROOM_TEST(node_event_is_sent_after_the_node_identity),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

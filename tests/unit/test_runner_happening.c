@@ -1,5 +1,5 @@
-// test_runner_happening.c - a network process in wrong hands: what it may claim to have happened is denied
-// unless the runner finds the same out for itself.
+// test_runner_happening.c - simulates a compromised network process that invents trigger events. The runner
+// must deny the start unless it can verify the event itself.
 #include <setjmp.h>
 #include <signal.h>
 #include <stdarg.h>
@@ -16,7 +16,7 @@
 #include "node/io/clock.h"
 #include "tests/unit/support_attack.h"
 
-// --- boot --------------------------------------------------------------------
+// --- boot triggers ---
 
 static void read_boot(uint8_t out[BOOT_ID_SIZE])
 {
@@ -53,7 +53,7 @@ static struct frame_start define_boot(struct support_runner *runner, const char 
     return start;
 }
 
-static void a_boot_that_was_not_this_one_or_not_of_this_node(void **state)
+static void boot_id_of_another_boot_or_node_is_denied(void **state)
 {
     struct support_runner *runner = *state;
     struct frame_start start = define_boot(runner, "hello", 0), other = start;
@@ -72,26 +72,26 @@ static void a_boot_that_was_not_this_one_or_not_of_this_node(void **state)
     support_attack_started(runner, &start);
 }
 
-static void a_boot_twice(void **state)
+static void boot_job_starts_once_per_boot(void **state)
 {
     struct support_runner *runner = *state;
     struct frame_start start = define_boot(runner, "hello", 0);
     support_attack_started(runner, &start);
     support_attack_denied(runner, &start, 5, "has already started");
-    support_runner_stop(runner, SIGKILL); // the agent starts again; the machine does not
+    support_runner_stop(runner, SIGKILL); // restart the agent without rebooting the machine
     support_runner_start(runner);
     start = define_boot(runner, "hello", 0);
     support_attack_denied(runner, &start, 5, "has already started");
 }
 
-static void a_boot_job_before_its_delay_is_over(void **state)
+static void boot_job_is_denied_before_its_delay(void **state)
 {
     struct support_runner *runner = *state;
     struct frame_start start = define_boot(runner, "later", clock_boottime_ns() / 1000000 + 600000);
     support_attack_denied(runner, &start, 4, "after boot");
 }
 
-static void a_boot_outside_the_bounds_of_its_job(void **state)
+static void boot_job_is_denied_after_not_after_or_in_a_blackout(void **state)
 {
     struct support_runner *runner = *state;
     const struct definition_trigger trigger = {.kind = DEFINITION_BOOT};
@@ -115,7 +115,7 @@ static void a_boot_outside_the_bounds_of_its_job(void **state)
     support_attack_started(runner, &start);
 }
 
-// --- events ------------------------------------------------------------------
+// --- custom events ---
 
 static struct frame_start define_event(struct support_runner *runner,
                                        const struct definition_trigger *trigger)
@@ -141,9 +141,10 @@ static struct event_record deploy_event(const char *name)
     return event;
 }
 
-// Signed and fed; the id, and in runner->got whether it was accepted.
-static struct hash show(struct support_runner *runner, const struct envelope_signer *signer,
-                        const struct event_record *event)
+// Signs the event, sends it to the runner and returns its id. runner->got tells whether the runner accepted
+// it.
+static struct hash send_event(struct support_runner *runner, const struct envelope_signer *signer,
+                              const struct event_record *event)
 {
     struct buffer body = {0}, envelope = {0};
     event_record_encode(event, &body);
@@ -156,12 +157,12 @@ static struct hash show(struct support_runner *runner, const struct envelope_sig
 
 static const struct definition_trigger LISTENS = {.kind = DEFINITION_EVENT, .name = "main/deploy*"};
 
-static void an_event_that_was_shown_starts_its_job_once(void **state)
+static void verified_event_starts_its_job_once(void **state)
 {
     struct support_runner *runner = *state;
     struct frame_start start = define_event(runner, &LISTENS);
     struct event_record event = deploy_event("deploy-web");
-    start.cause_record = show(runner, &runner->alice, &event);
+    start.cause_record = send_event(runner, &runner->alice, &event);
     struct run_id run = support_runner_run(runner, &start);
     struct buffer output = support_runner_output(runner);
     assert_true(bytes_equal(buffer_view(&output), bytes_of_text("main/deploy-web v42\n")));
@@ -171,43 +172,43 @@ static void an_event_that_was_shown_starts_its_job_once(void **state)
     support_attack_denied(runner, &start, 5, "has already started");
 }
 
-static void an_event_that_was_never_shown(void **state)
+static void unknown_event_is_requested_and_starts_nothing(void **state)
 {
     struct support_runner *runner = *state;
     struct frame_start start = define_event(runner, &LISTENS);
     start.cause_record.b[0] = 1;
     assert_int_equal(support_runner_try(runner, &start)->kind, FRAME_NEED);
     assert_memory_equal(&runner->got.frame.record, &start.cause_record, sizeof start.cause_record);
-    assert_false(support_runner_came(runner, 1u << FRAME_STARTED));
+    assert_false(support_runner_saw(runner, 1u << FRAME_STARTED));
 }
 
-static void an_event_of_another_name_or_time(void **state)
+static void event_with_wrong_name_or_time_is_denied(void **state)
 {
     struct support_runner *runner = *state;
     struct frame_start start = define_event(runner, &LISTENS);
     struct event_record event = deploy_event("undeploy");
-    start.cause_record = show(runner, &runner->alice, &event);
+    start.cause_record = send_event(runner, &runner->alice, &event);
     support_attack_denied(runner, &start, 4, "does not listen to main/undeploy");
     event = deploy_event("deploy");
     event.stamp = stamp_of_wall_ms(clock_wall_ms() - 1800000);
     event.expires_ms = clock_wall_ms() - 600000;
-    start.cause_record = show(runner, &runner->alice, &event);
+    start.cause_record = send_event(runner, &runner->alice, &event);
     support_attack_denied(runner, &start, 4, "has expired");
     event = deploy_event("deploy");
     event.expires_ms = clock_wall_ms() + 48 * 3600000LL;
-    start.cause_record = show(runner, &runner->alice, &event);
+    start.cause_record = send_event(runner, &runner->alice, &event);
     support_attack_denied(runner, &start, 4, "more than a day");
     event = deploy_event("deploy");
     event.stamp = stamp_of_wall_ms(clock_wall_ms() + 600000);
-    start.cause_record = show(runner, &runner->alice, &event);
+    start.cause_record = send_event(runner, &runner->alice, &event);
     support_attack_denied(runner, &start, 4, "in the future");
     event = deploy_event("deploy");
     event.stamp = stamp_of_wall_ms(clock_wall_ms() - 7200000);
-    start.cause_record = show(runner, &runner->alice, &event);
+    start.cause_record = send_event(runner, &runner->alice, &event);
     support_attack_denied(runner, &start, 4, "before this schedule began");
 }
 
-static void an_event_of_somebody_who_may_not(void **state)
+static void event_from_unauthorized_signer_is_denied(void **state)
 {
     struct support_runner *runner = *state;
     static const char *const any[] = {"*"}, *const www[] = {"www"};
@@ -219,20 +220,20 @@ static void an_event_of_somebody_who_may_not(void **state)
                                 .user_count = 1};
     struct frame_start start = define_event(runner, &LISTENS);
     struct event_record event = deploy_event("deploy");
-    start.cause_record = show(runner, &runner->node, &event);
+    start.cause_record = send_event(runner, &runner->node, &event);
     support_attack_denied(runner, &start, 4, "operators only");
     assert_true(support_attack_entry(runner, support_operator(SUPPORT_CAROL, &scope)));
     struct envelope_signer carol = support_signer(&runner->trust.fleet, SUPPORT_CAROL);
     event.authority_number = 3;
-    start.cause_record = show(runner, &carol, &event);
+    start.cause_record = send_event(runner, &carol, &event);
     support_attack_denied(runner, &start, 4, "event: ");
     struct envelope_signer stranger = support_signer(&runner->trust.fleet, 77);
-    start.cause_record = show(runner, &stranger, &event);
+    start.cause_record = send_event(runner, &stranger, &event);
     assert_false(runner->got.frame.ok);
     assert_int_equal(support_runner_try(runner, &start)->kind, FRAME_NEED);
 }
 
-static void an_event_of_a_node_where_nodes_are_listened_to(void **state)
+static void node_event_must_match_the_trigger_source(void **state)
 {
     struct support_runner *runner = *state;
     static const struct label storage[] = {{"role", "storage"}}, web[] = {{"role", "web"}};
@@ -242,7 +243,7 @@ static void an_event_of_a_node_where_nodes_are_listened_to(void **state)
     struct frame_start start = define_event(runner, &trigger);
     struct event_record event = deploy_event("deploy");
     event.authority_number = 0;
-    start.cause_record = show(runner, &runner->node, &event);
+    start.cause_record = send_event(runner, &runner->node, &event);
     support_attack_denied(runner, &start, 4, "does not listen to events from");
     struct definition definition = support_runner_definition(runner, "backup", "true");
     trigger.where = (struct labels){storage, 1};
@@ -251,24 +252,24 @@ static void an_event_of_a_node_where_nodes_are_listened_to(void **state)
     start.due_ms = 0;
     start.cause = FRAME_EVENT;
     event = deploy_event("deploy");
-    start.cause_record = show(runner, &runner->alice, &event);
+    start.cause_record = send_event(runner, &runner->alice, &event);
     support_attack_denied(runner, &start, 4, "nodes only");
     event.authority_number = 0;
-    start.cause_record = show(runner, &runner->node, &event);
+    start.cause_record = send_event(runner, &runner->node, &event);
     support_attack_started(runner, &start);
 }
 
-static void more_events_than_an_hour_may_have(void **state)
+static void event_starts_are_rate_limited_per_hour(void **state)
 {
     struct support_runner *runner = *state;
     struct frame_start start = define_event(runner, &LISTENS);
     for (int i = 0; i < 91; i++) {
         struct event_record event = deploy_event("deploy");
-        start.cause_record = show(runner, &runner->alice, &event);
+        start.cause_record = send_event(runner, &runner->alice, &event);
         support_attack_started(runner, &start);
     }
     struct event_record event = deploy_event("deploy");
-    start.cause_record = show(runner, &runner->alice, &event);
+    start.cause_record = send_event(runner, &runner->alice, &event);
     support_attack_denied(runner, &start, 5, "within an hour");
 }
 
@@ -282,14 +283,14 @@ static void the_shards_of_an_event_count_as_one_start(void **state)
     struct event_record event = deploy_event("deploy");
     start.due_ms = 0;
     start.cause = FRAME_EVENT;
-    start.cause_record = show(runner, &runner->alice, &event);
+    start.cause_record = send_event(runner, &runner->alice, &event);
     for (start.part = (struct parts_place){1, 100}; start.part.number <= 100; start.part.number++)
         support_attack_started(runner, &start);
 }
 
-// --- members -----------------------------------------------------------------
+// --- membership events ---
 
-static void a_change_of_members_the_job_does_not_wait_for(void **state)
+static void unmatched_or_forged_membership_event_is_denied(void **state)
 {
     struct support_runner *runner = *state;
     struct definition_trigger trigger = {.kind = DEFINITION_MEMBER, .changes = DEFINITION_MEMBER_DEAD};
@@ -309,16 +310,16 @@ static void a_change_of_members_the_job_does_not_wait_for(void **state)
     support_attack_denied(runner, &start, 5, "has already started");
 }
 
-// --- news --------------------------------------------------------------------
+// --- alerts ---
 
-static void what_is_no_news_or_was_told_before(void **state)
+static void invalid_or_repeated_alert_is_denied(void **state)
 {
     struct support_runner *runner = *state;
     struct definition_trigger trigger = {.kind = DEFINITION_NEWS, .changes = DEFINITION_OF_ALL};
     struct frame_start start = define_event(runner, &trigger);
     start.cause_record = (struct hash){{1}};
     support_attack_denied(runner, &start, 4, "not an alert");
-    start.cause_record = news_encode(&(struct news){.kind = NEWS_BEGAN, .at_ms = 1});
+    start.cause_record = news_encode(&(struct news){.kind = NEWS_FAILING, .at_ms = 1});
     support_attack_started(runner, &start);
     support_attack_denied(runner, &start, 5, "has already started");
 }
@@ -329,19 +330,19 @@ int main(int argc, char **argv)
         return 0;
 #define TEST(name) cmocka_unit_test_setup_teardown(name, support_runner_set_up, support_runner_tear_down)
     const struct CMUnitTest tests[] = {
-        TEST(a_boot_that_was_not_this_one_or_not_of_this_node),
-        TEST(a_boot_outside_the_bounds_of_its_job),
-        TEST(a_boot_twice),
-        TEST(a_boot_job_before_its_delay_is_over),
-        TEST(an_event_that_was_shown_starts_its_job_once),
-        TEST(an_event_that_was_never_shown),
-        TEST(an_event_of_another_name_or_time),
-        TEST(an_event_of_somebody_who_may_not),
-        TEST(an_event_of_a_node_where_nodes_are_listened_to),
-        TEST(more_events_than_an_hour_may_have),
+        TEST(boot_id_of_another_boot_or_node_is_denied),
+        TEST(boot_job_is_denied_after_not_after_or_in_a_blackout),
+        TEST(boot_job_starts_once_per_boot),
+        TEST(boot_job_is_denied_before_its_delay),
+        TEST(verified_event_starts_its_job_once),
+        TEST(unknown_event_is_requested_and_starts_nothing),
+        TEST(event_with_wrong_name_or_time_is_denied),
+        TEST(event_from_unauthorized_signer_is_denied),
+        TEST(node_event_must_match_the_trigger_source),
+        TEST(event_starts_are_rate_limited_per_hour),
         TEST(the_shards_of_an_event_count_as_one_start),
-        TEST(a_change_of_members_the_job_does_not_wait_for),
-        TEST(what_is_no_news_or_was_told_before),
+        TEST(unmatched_or_forged_membership_event_is_denied),
+        TEST(invalid_or_repeated_alert_is_denied),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -13,13 +13,13 @@
 static struct support_feed feed;
 static struct output output;
 static struct runner_peer peer;
-static struct link runner; // the other end
+static struct link runner; // the runner's end of the socket
 static const char *lost;
 
-static void note_lost(struct runner_peer *link, const char *why)
+static void on_lost(struct runner_peer *link, const char *why)
 {
     (void)link;
-    assert_null(lost); // once
+    assert_null(lost); // the callback must run only once
     lost = why;
 }
 
@@ -32,7 +32,7 @@ static int set_up(void **state)
     output_open(&output, &feed.loop, &feed.feed);
     assert_int_equal(link_pair(ends), 0);
     link_init(&runner, ends[0]);
-    peer = (struct runner_peer){.lost = note_lost};
+    peer = (struct runner_peer){.lost = on_lost};
     assert_int_equal(runner_peer_open(&peer, &feed.loop, &feed.feed, &output, ends[1]), 0);
     return 0;
 }
@@ -48,13 +48,13 @@ static int tear_down(void **state)
     return 0;
 }
 
-static void say(enum frame_kind kind)
+static void send_frame(enum frame_kind kind)
 {
     const struct frame frame = {.kind = kind};
     assert_int_equal(link_send(&runner, &frame, NULL, 0), 0);
 }
 
-static size_t count_heard(enum frame_kind kind)
+static size_t count_received(enum frame_kind kind)
 {
     struct link_delivery delivery;
     size_t count = 0;
@@ -66,8 +66,8 @@ static size_t count_heard(enum frame_kind kind)
 static void frames_wait_until_the_core_is_ready(void **state)
 {
     (void)state;
-    say(FRAME_HEARTBEAT);
-    support_feed_turn(&feed);
+    send_frame(FRAME_HEARTBEAT);
+    support_feed_poll(&feed);
     assert_int_equal(feed.count, 0);
     runner_peer_start(&peer);
     support_feed_run(&feed, EVENT_FRAME, 1);
@@ -80,24 +80,24 @@ static void our_frames_reach_the_runner(void **state)
     const struct frame frame = {.kind = FRAME_RESUME};
     runner_peer_send(&peer, &frame);
     runner_peer_beat(&peer);
-    assert_int_equal(count_heard(FRAME_RESUME), 1);
+    assert_int_equal(count_received(FRAME_RESUME), 1);
     runner_peer_beat(&peer);
-    assert_int_equal(count_heard(FRAME_HEARTBEAT), 1);
+    assert_int_equal(count_received(FRAME_HEARTBEAT), 1);
 }
 
-static void more_than_the_socket_holds_waits_and_goes_out(void **state)
+static void frames_are_queued_when_the_socket_is_full(void **state)
 {
     (void)state;
     const struct frame frame = {.kind = FRAME_RESUME};
-    size_t heard = 0;
+    size_t received = 0;
     runner_peer_start(&peer);
     for (int i = 0; i < 5000; i++)
         runner_peer_send(&peer, &frame);
-    for (int turn = 0; turn < 5000 && heard < 5000; turn++) {
-        heard += count_heard(FRAME_RESUME);
-        support_feed_turn(&feed);
+    for (int turn = 0; turn < 5000 && received < 5000; turn++) {
+        received += count_received(FRAME_RESUME);
+        support_feed_poll(&feed);
     }
-    assert_int_equal(heard, 5000);
+    assert_int_equal(received, 5000);
     assert_null(lost);
 }
 
@@ -118,7 +118,7 @@ static void the_pipes_of_a_run_are_read(void **state)
     runner_peer_start(&peer);
     assert_int_equal(link_send(&runner, &frame, ends, 2), 0);
     support_feed_run(&feed, EVENT_OUTPUT, 1);
-    assert_int_equal(feed.events[0].kind, EVENT_FRAME); // the core hears of the run first
+    assert_int_equal(feed.events[0].kind, EVENT_FRAME); // the frame arrives before the output
     assert_int_equal(feed.events[1].is.output.run.b[0], 9);
     for (int i = 0; i < 2; i++) {
         close(out[i]);
@@ -133,20 +133,20 @@ static void a_runner_that_closes_is_lost(void **state)
     link_deinit(&runner);
     while (!lost)
         uv_run(&feed.loop, UV_RUN_ONCE);
-    assert_string_equal(lost, "the runner is gone");
+    assert_string_equal(lost, "the runner has exited");
     const struct frame frame = {.kind = FRAME_RESUME};
-    runner_peer_send(&peer, &frame); // into the void
+    runner_peer_send(&peer, &frame); // sending after the loss is harmless
     runner_peer_beat(&peer);
 }
 
-static void a_runner_that_speaks_nonsense_is_lost(void **state)
+static void invalid_frame_ends_the_connection(void **state)
 {
     (void)state;
     runner_peer_start(&peer);
     assert_int_equal(write(runner.fd, "\xff\xff\xff", 3), 3);
     while (!lost)
         uv_run(&feed.loop, UV_RUN_ONCE);
-    assert_non_null(strstr(lost, "nonsense"));
+    assert_non_null(strstr(lost, "invalid frame"));
 }
 
 static void a_silent_runner_is_lost_after_five_beats(void **state)
@@ -156,16 +156,16 @@ static void a_silent_runner_is_lost_after_five_beats(void **state)
     for (int i = 0; i < RUNNER_PEER_SILENCE_COUNT; i++)
         runner_peer_beat(&peer);
     assert_null(lost);
-    say(FRAME_HEARTBEAT); // just in time
+    send_frame(FRAME_HEARTBEAT); // resets the timeout at the last moment
     support_feed_run(&feed, EVENT_FRAME, 1);
     for (int i = 0; i < RUNNER_PEER_SILENCE_COUNT; i++)
         runner_peer_beat(&peer);
     assert_null(lost);
     runner_peer_beat(&peer);
-    assert_non_null(strstr(lost, "silent"));
+    assert_non_null(strstr(lost, "not responding"));
 }
 
-static void silence_does_not_count_while_nobody_listens(void **state)
+static void timeout_does_not_run_before_start(void **state)
 {
     (void)state;
     for (int i = 0; i < 3 * RUNNER_PEER_SILENCE_COUNT; i++)
@@ -179,12 +179,12 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(frames_wait_until_the_core_is_ready),
         TEST(our_frames_reach_the_runner),
-        TEST(more_than_the_socket_holds_waits_and_goes_out),
+        TEST(frames_are_queued_when_the_socket_is_full),
         TEST(the_pipes_of_a_run_are_read),
         TEST(a_runner_that_closes_is_lost),
-        TEST(a_runner_that_speaks_nonsense_is_lost),
+        TEST(invalid_frame_ends_the_connection),
         TEST(a_silent_runner_is_lost_after_five_beats),
-        TEST(silence_does_not_count_while_nobody_listens),
+        TEST(timeout_does_not_run_before_start),
     };
     signal(SIGPIPE, SIG_IGN);
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,4 +1,4 @@
-// test_scope.c - what a scope covers, and what permission makes of it.
+// test_scope.c - operator scopes and the permission checks based on them.
 #include "crdt/permission.h"
 #include "crdt/scope.h"
 #include "tests/unit/support_trust.h"
@@ -77,25 +77,25 @@ static struct permission_request request_at(uint64_t stamp, uint64_t number)
     };
 }
 
-static enum permission judge(const struct support_trust *trust, uint8_t signer,
+static enum permission check(const struct support_trust *trust, uint8_t signer,
                              struct permission_request request)
 {
     struct envelope_signer keys = support_signer(&trust->fleet, signer);
     struct node_id id = node_id_of(&keys.key);
-    return permission_judge(&trust->log, &id, &request);
+    return permission_check(&trust->log, &id, &request);
 }
 
-static void strangers_and_the_root_itself_may_nothing(void **state)
+static void unknown_keys_and_the_root_have_no_permissions(void **state)
 {
     (void)state;
     struct support_trust trust;
     support_trust_init(&trust);
     support_trust_operators(&trust, 1);
-    assert_int_equal(judge(&trust, SUPPORT_ALICE, request_at(5, 1)), PERMISSION_GRANTED);
-    assert_int_equal(judge(&trust, SUPPORT_BOB, request_at(5, 1)), PERMISSION_UNKNOWN);
-    assert_int_equal(judge(&trust, SUPPORT_ROOT, request_at(5, 1)), PERMISSION_UNKNOWN);
-    assert_int_equal(judge(&trust, SUPPORT_ALICE, request_at(5, 2)), PERMISSION_BEHIND);
-    assert_int_equal(judge(&trust, SUPPORT_ALICE, request_at(5, 0)), PERMISSION_OUT_OF_SCOPE);
+    assert_int_equal(check(&trust, SUPPORT_ALICE, request_at(5, 1)), PERMISSION_GRANTED);
+    assert_int_equal(check(&trust, SUPPORT_BOB, request_at(5, 1)), PERMISSION_UNKNOWN);
+    assert_int_equal(check(&trust, SUPPORT_ROOT, request_at(5, 1)), PERMISSION_UNKNOWN);
+    assert_int_equal(check(&trust, SUPPORT_ALICE, request_at(5, 2)), PERMISSION_BEHIND);
+    assert_int_equal(check(&trust, SUPPORT_ALICE, request_at(5, 0)), PERMISSION_OUT_OF_SCOPE);
     support_trust_deinit(&trust);
 }
 
@@ -106,18 +106,18 @@ static void each_part_of_the_request_must_be_covered(void **state)
     support_trust_init(&trust);
     support_trust_entry(&trust, support_operator(SUPPORT_ALICE, &narrow), NULL);
     struct permission_request request = request_at(5, 1);
-    assert_int_equal(judge(&trust, SUPPORT_ALICE, request), PERMISSION_GRANTED);
+    assert_int_equal(check(&trust, SUPPORT_ALICE, request), PERMISSION_GRANTED);
     request.user = "root";
-    assert_int_equal(judge(&trust, SUPPORT_ALICE, request), PERMISSION_OUT_OF_SCOPE);
+    assert_int_equal(check(&trust, SUPPORT_ALICE, request), PERMISSION_OUT_OF_SCOPE);
     request = request_at(5, 1);
     request.namespace_name = "other";
-    assert_int_equal(judge(&trust, SUPPORT_ALICE, request), PERMISSION_OUT_OF_SCOPE);
+    assert_int_equal(check(&trust, SUPPORT_ALICE, request), PERMISSION_OUT_OF_SCOPE);
     request = request_at(5, 1);
     request.action = SCOPE_TRIGGER;
-    assert_int_equal(judge(&trust, SUPPORT_ALICE, request), PERMISSION_OUT_OF_SCOPE);
+    assert_int_equal(check(&trust, SUPPORT_ALICE, request), PERMISSION_OUT_OF_SCOPE);
     request = request_at(5, 1);
     request.labels = &(struct labels){munich, 1};
-    assert_int_equal(judge(&trust, SUPPORT_ALICE, request), PERMISSION_OUT_OF_SCOPE);
+    assert_int_equal(check(&trust, SUPPORT_ALICE, request), PERMISSION_OUT_OF_SCOPE);
     support_trust_deinit(&trust);
 }
 
@@ -128,7 +128,7 @@ static bool reaches(const struct authority_log *log, const struct node_id *signe
     return permission_reaches(&reach, labels);
 }
 
-static void a_definition_runs_only_where_its_signer_s_labels_reach(void **state)
+static void definition_runs_only_on_nodes_in_signer_scope(void **state)
 {
     (void)state;
     struct support_trust trust;
@@ -142,7 +142,7 @@ static void a_definition_runs_only_where_its_signer_s_labels_reach(void **state)
     assert_false(reaches(&trust.log, &id, 1, &in_munich));
     assert_false(reaches(&trust.log, &id, 0, &in_berlin));
     assert_false(reaches(&trust.log, &stranger, 1, &in_berlin));
-    // What was signed under a narrow scope does not spread when the scope is widened.
+    // Widening a scope does not widen the reach of definitions signed earlier.
     struct scope all = support_scope_all();
     support_trust_entry(&trust, support_operator(SUPPORT_ALICE, &all), NULL);
     assert_false(reaches(&trust.log, &id, 1, &in_munich));
@@ -154,7 +154,7 @@ static void a_definition_runs_only_where_its_signer_s_labels_reach(void **state)
     support_trust_deinit(&trust);
 }
 
-static void what_a_narrowed_signer_signed_before_keeps_its_place_but_runs_nothing(void **state)
+static void narrowed_scope_keeps_old_records_but_denies_runs(void **state)
 {
     (void)state;
     struct support_trust trust;
@@ -163,13 +163,13 @@ static void what_a_narrowed_signer_signed_before_keeps_its_place_but_runs_nothin
     struct permission_request before = request_at(5, 1), after = request_at(6, 2);
     before.user = after.user = "root";
     support_trust_entry(&trust, support_operator(SUPPORT_ALICE, &narrow), NULL);
-    assert_int_equal(judge(&trust, SUPPORT_ALICE, before), PERMISSION_NARROWED);
-    assert_int_equal(judge(&trust, SUPPORT_ALICE, after), PERMISSION_OUT_OF_SCOPE);
-    assert_int_equal(judge(&trust, SUPPORT_ALICE, request_at(6, 2)), PERMISSION_GRANTED);
+    assert_int_equal(check(&trust, SUPPORT_ALICE, before), PERMISSION_NARROWED);
+    assert_int_equal(check(&trust, SUPPORT_ALICE, after), PERMISSION_OUT_OF_SCOPE);
+    assert_int_equal(check(&trust, SUPPORT_ALICE, request_at(6, 2)), PERMISSION_GRANTED);
     support_trust_deinit(&trust);
 }
 
-static void a_revocation_voids_what_it_does_not_name(void **state)
+static void revocation_invalidates_unlisted_records(void **state)
 {
     (void)state;
     struct support_trust trust;
@@ -184,16 +184,17 @@ static void a_revocation_voids_what_it_does_not_name(void **state)
     struct permission_request kept = request_at(101, 1), other = request_at(1, 1);
     kept.record = &records[0];
     other.record = &records[1];
-    assert_int_equal(judge(&trust, SUPPORT_ALICE, kept), PERMISSION_REVOKED);
-    assert_int_equal(judge(&trust, SUPPORT_ALICE, other), PERMISSION_VOID);
-    assert_int_equal(judge(&trust, SUPPORT_ALICE, request_at(1, 1)), PERMISSION_VOID);
+    assert_int_equal(check(&trust, SUPPORT_ALICE, kept), PERMISSION_REVOKED);
+    assert_int_equal(check(&trust, SUPPORT_ALICE, other), PERMISSION_VOID);
+    assert_int_equal(check(&trust, SUPPORT_ALICE, request_at(1, 1)), PERMISSION_VOID);
     struct scope all = support_scope_all();
-    support_trust_entry(&trust, support_operator(SUPPORT_ALICE, &all), NULL); // does not bring the key back
-    assert_int_equal(judge(&trust, SUPPORT_ALICE, request_at(101, 3)), PERMISSION_VOID);
+    // A new grant does not undo the revocation
+    support_trust_entry(&trust, support_operator(SUPPORT_ALICE, &all), NULL);
+    assert_int_equal(check(&trust, SUPPORT_ALICE, request_at(101, 3)), PERMISSION_VOID);
     support_trust_deinit(&trust);
 }
 
-static void a_term_ends_by_the_record_s_own_stamp(void **state)
+static void key_expiry_is_checked_against_the_record_stamp(void **state)
 {
     (void)state;
     struct support_trust trust;
@@ -202,11 +203,11 @@ static void a_term_ends_by_the_record_s_own_stamp(void **state)
     struct authority_entry entry = support_operator(SUPPORT_ALICE, &all);
     entry.operator_.not_after_ms = SUPPORT_WALL_MS;
     support_trust_entry(&trust, entry, NULL);
-    assert_int_equal(judge(&trust, SUPPORT_ALICE, request_at(support_stamp(0), 1)), PERMISSION_GRANTED);
-    assert_int_equal(judge(&trust, SUPPORT_ALICE, request_at(support_stamp(1), 1)), PERMISSION_OUT_OF_SCOPE);
-    entry.operator_.not_after_ms = 0; // renewed: only what is signed from then on
+    assert_int_equal(check(&trust, SUPPORT_ALICE, request_at(support_stamp(0), 1)), PERMISSION_GRANTED);
+    assert_int_equal(check(&trust, SUPPORT_ALICE, request_at(support_stamp(1), 1)), PERMISSION_OUT_OF_SCOPE);
+    entry.operator_.not_after_ms = 0; // a renewal applies only to records signed under it
     support_trust_entry(&trust, entry, NULL);
-    assert_int_equal(judge(&trust, SUPPORT_ALICE, request_at(support_stamp(1), 2)), PERMISSION_GRANTED);
+    assert_int_equal(check(&trust, SUPPORT_ALICE, request_at(support_stamp(1), 2)), PERMISSION_GRANTED);
     support_trust_deinit(&trust);
 }
 
@@ -217,12 +218,12 @@ int main(void)
         cmocka_unit_test(an_empty_scope_covers_nothing),
         cmocka_unit_test(lists_match_exactly),
         cmocka_unit_test(labels_narrow_to_nodes_that_carry_all),
-        cmocka_unit_test(strangers_and_the_root_itself_may_nothing),
+        cmocka_unit_test(unknown_keys_and_the_root_have_no_permissions),
         cmocka_unit_test(each_part_of_the_request_must_be_covered),
-        cmocka_unit_test(a_definition_runs_only_where_its_signer_s_labels_reach),
-        cmocka_unit_test(what_a_narrowed_signer_signed_before_keeps_its_place_but_runs_nothing),
-        cmocka_unit_test(a_revocation_voids_what_it_does_not_name),
-        cmocka_unit_test(a_term_ends_by_the_record_s_own_stamp),
+        cmocka_unit_test(definition_runs_only_on_nodes_in_signer_scope),
+        cmocka_unit_test(narrowed_scope_keeps_old_records_but_denies_runs),
+        cmocka_unit_test(revocation_invalidates_unlisted_records),
+        cmocka_unit_test(key_expiry_is_checked_against_the_record_stamp),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,4 +1,4 @@
-// test_sensors.c - conditions judged by trees of files as kernels show them.
+// test_sensors.c - tests sensor conditions against fake /sys and /proc trees.
 #include "node/io/runner/when/sensors.h"
 
 #include <fcntl.h>
@@ -45,7 +45,7 @@ static const char *path_of(const char *name)
 {
     static char path[2 * SUPPORT_DIR_ROOM];
     snprintf(path, sizeof path, "%s/%s", top, name);
-    assert_int_equal(file_make_above(path, 0755), 0);
+    assert_int_equal(file_make_parents(path, 0755), 0);
     return path;
 }
 
@@ -56,7 +56,7 @@ static void put(const char *name, const char *text)
     fclose(file);
 }
 
-// "type=Battery,capacity=12": a file for each.
+// Writes one file in `folder` for each key=value pair, as in "type=Battery,capacity=12".
 static void put_all(const char *folder, const char *pairs)
 {
     char key[32], value[32], name[128];
@@ -74,21 +74,22 @@ static struct conditions_item item_of(enum conditions_kind kind, const char *val
     return item;
 }
 
-// "yes", the reason why not, or "missing".
-static const char *said(enum conditions_kind kind, const char *value)
+// Evaluates a condition. Returns "yes" if it holds, "missing" if there is no sensor, or else the reason why
+// it fails.
+static const char *evaluate(enum conditions_kind kind, const char *value)
 {
     static struct reason_text text;
     struct reason reason = {0};
     const struct conditions_item item = item_of(kind, value);
     const struct sensors_reading reading = sensors_read(&machine, kind, item.text);
-    int outcome = sensors_judge(&item, &reading, &reason);
+    int outcome = sensors_evaluate(&item, &reading, &reason);
     text = reason_text(reason.packed);
     return outcome == SENSORS_MISSING ? "missing" : outcome ? text.text : "yes";
 }
 
-#define EXPECT(kind, value, text) assert_string_equal(said(CONDITIONS_##kind, value), text)
+#define EXPECT(kind, value, text) assert_string_equal(evaluate(CONDITIONS_##kind, value), text)
 
-static void what_has_no_battery_of_its_own_is_on_mains(void **state)
+static void machine_without_system_battery_is_on_mains(void **state)
 {
     (void)state;
     put(NET "lo/operstate", "unknown");
@@ -100,7 +101,7 @@ static void what_has_no_battery_of_its_own_is_on_mains(void **state)
     EXPECT(BATTERY, "30", "yes");
 }
 
-static void a_laptop_needs_its_cable_or_enough_charge(void **state)
+static void laptop_needs_mains_or_enough_charge(void **state)
 {
     (void)state;
     put_all(SUPPLY "AC", "type=Mains,online=0");
@@ -113,7 +114,7 @@ static void a_laptop_needs_its_cable_or_enough_charge(void **state)
     EXPECT(BATTERY, "30", "yes");
 }
 
-static void batteries_count_by_their_size(void **state)
+static void batteries_are_weighted_by_capacity(void **state)
 {
     (void)state;
     put_all(SUPPLY "BAT0", "type=Battery,status=Not charging,capacity=100,energy_full=20000000");
@@ -123,7 +124,7 @@ static void batteries_count_by_their_size(void **state)
     EXPECT(BATTERY, "50", "battery at 40 %, needs 50 %");
 }
 
-static void where_no_line_is_listed_the_battery_tells(void **state)
+static void battery_status_decides_if_no_mains_supply_is_listed(void **state)
 {
     (void)state;
     put_all(SUPPLY "battery", "type=Battery,status=Discharging");
@@ -135,7 +136,7 @@ static void where_no_line_is_listed_the_battery_tells(void **state)
     EXPECT(MAINS, "yes", "yes");
 }
 
-static void the_hottest_that_can_be_believed_counts(void **state)
+static void hottest_plausible_temperature_is_used(void **state)
 {
     (void)state;
     put("sys/class/thermal/thermal_zone0/temp", "-273200");
@@ -148,7 +149,7 @@ static void the_hottest_that_can_be_believed_counts(void **state)
     EXPECT(TEMPERATURE, "70 C", "temperature at 71.5 C, needs below 70 C");
 }
 
-static void load_and_pressure_must_be_below(void **state)
+static void load_and_pressure_must_be_below_the_limit(void **state)
 {
     (void)state;
     put("proc/loadavg", "2.05 0.10 0.00 3/412 9981");
@@ -161,7 +162,7 @@ static void load_and_pressure_must_be_below(void **state)
     EXPECT(MEMORY_PRESSURE, "0.2", "memory pressure at 0.25 %, needs below 0.2 %");
 }
 
-static void a_tunnel_is_up_by_its_carrier(void **state)
+static void tunnel_state_follows_its_carrier(void **state)
 {
     (void)state;
     put_all(NET "wlan0", "operstate=dormant,carrier=1");
@@ -173,7 +174,7 @@ static void a_tunnel_is_up_by_its_carrier(void **state)
     EXPECT(LINK, "ppp0", "there is no link ppp0");
 }
 
-static void the_best_default_route_of_each_family_must_cost_nothing(void **state)
+static void best_default_route_of_each_family_must_be_unmetered(void **state)
 {
     (void)state;
     put_all(NET "wlan0", "operstate=up,uevent=DEVTYPE=wlan");
@@ -192,25 +193,26 @@ static void the_best_default_route_of_each_family_must_cost_nothing(void **state
     EXPECT(LINK, "any", "yes");
 }
 
-static void a_machine_that_shows_nothing_lacks_every_sensor(void **state)
+static void empty_tree_reports_every_sensor_missing(void **state)
 {
     (void)state;
     for (enum conditions_kind kind = CONDITIONS_MAINS; kind < CONDITIONS_COMMAND; kind++)
         assert_string_equal(
-            said(kind, kind == CONDITIONS_MAINS || kind == CONDITIONS_UNMETERED ? "yes" : "1"), "missing");
+            evaluate(kind, kind == CONDITIONS_MAINS || kind == CONDITIONS_UNMETERED ? "yes" : "1"),
+            "missing");
 }
 
 static int settled(struct readings *readings, const struct conditions *when, uint64_t now_ms)
 {
     struct reason reason;
     int outcome;
-    while ((outcome = readings_judge(readings, when, now_ms, &reason)) == READINGS_LOOKING)
+    while ((outcome = readings_evaluate(readings, when, now_ms, &reason)) == READINGS_PENDING)
         usleep(1000);
     return outcome;
 }
 
-// A named pipe answers when the test says so.
-static void a_sensor_that_hangs_holds_up_nobody_and_its_answer_is_kept(void **state)
+// The sensor file is a named pipe, so reading it blocks until the test writes to it.
+static void hanging_sensor_does_not_block_and_readings_are_cached(void **state)
 {
     (void)state;
     const struct conditions_item items[] = {item_of(CONDITIONS_LOAD, "1"),
@@ -220,16 +222,17 @@ static void a_sensor_that_hangs_holds_up_nobody_and_its_answer_is_kept(void **st
     struct reason reason;
     uint64_t now_ms = clock_now_ms();
     assert_int_equal(mkfifo(path_of("proc/loadavg"), 0600), 0);
-    assert_int_equal(readings_judge(readings, &load, now_ms, &reason), READINGS_LOOKING);
+    assert_int_equal(readings_evaluate(readings, &load, now_ms, &reason), READINGS_PENDING);
     assert_int_equal(settled(readings, &both, now_ms), SENSORS_MISSING);
-    assert_int_equal(readings_judge(readings, &load, now_ms + READINGS_SILENT_MS, &reason), SENSORS_NOT_NOW);
+    assert_int_equal(readings_evaluate(readings, &load, now_ms + READINGS_TIMEOUT_MS, &reason),
+                     SENSORS_NOT_NOW);
     assert_string_equal(reason_text(reason.packed).text, "the sensor for load_below does not answer");
     put("proc/loadavg", "0.50");
     assert_int_equal(settled(readings, &load, now_ms), 0);
     unlink(path_of("proc/loadavg"));
     put("proc/loadavg", "7.00");
     assert_int_equal(settled(readings, &load, now_ms + READINGS_FRESH_MS - 1), 0);
-    assert_int_not_equal(readings_judge(readings, &load, clock_now_ms() + READINGS_FRESH_MS, &reason), 0);
+    assert_int_not_equal(readings_evaluate(readings, &load, clock_now_ms() + READINGS_FRESH_MS, &reason), 0);
     assert_int_equal(settled(readings, &load, now_ms), SENSORS_NOT_NOW);
     readings_free(readings);
 }
@@ -239,16 +242,16 @@ static void a_sensor_that_hangs_holds_up_nobody_and_its_answer_is_kept(void **st
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST(what_has_no_battery_of_its_own_is_on_mains),
-        TEST(a_laptop_needs_its_cable_or_enough_charge),
-        TEST(batteries_count_by_their_size),
-        TEST(where_no_line_is_listed_the_battery_tells),
-        TEST(the_hottest_that_can_be_believed_counts),
-        TEST(load_and_pressure_must_be_below),
-        TEST(a_tunnel_is_up_by_its_carrier),
-        TEST(the_best_default_route_of_each_family_must_cost_nothing),
-        TEST(a_machine_that_shows_nothing_lacks_every_sensor),
-        TEST(a_sensor_that_hangs_holds_up_nobody_and_its_answer_is_kept),
+        TEST(machine_without_system_battery_is_on_mains),
+        TEST(laptop_needs_mains_or_enough_charge),
+        TEST(batteries_are_weighted_by_capacity),
+        TEST(battery_status_decides_if_no_mains_supply_is_listed),
+        TEST(hottest_plausible_temperature_is_used),
+        TEST(load_and_pressure_must_be_below_the_limit),
+        TEST(tunnel_state_follows_its_carrier),
+        TEST(best_default_route_of_each_family_must_be_unmetered),
+        TEST(empty_tree_reports_every_sensor_missing),
+        TEST(hanging_sensor_does_not_block_and_readings_are_cached),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,4 +1,4 @@
-// test_snapshot.c - what has changed between two looks at a folder.
+// test_snapshot.c - tests of comparing two snapshots of a directory.
 #include "node/io/watch/snapshot.h"
 #include "proto/definition.h"
 
@@ -15,14 +15,14 @@
 static char folder[64];
 static struct snapshot before;
 
-static int enter(void **state)
+static int set_up(void **state)
 {
     (void)state;
     snprintf(folder, sizeof folder, "/tmp/katydid-snapshot-XXXXXX");
     return mkdtemp(folder) && chdir(folder) == 0 ? 0 : -1;
 }
 
-static int leave(void **state)
+static int tear_down(void **state)
 {
     char command[128];
     (void)state;
@@ -39,13 +39,13 @@ static void write_file(const char *name, const char *text)
     fclose(file);
 }
 
-static void look(const char *pattern)
+static void take_snapshot(const char *pattern)
 {
     snapshot_deinit(&before);
     snapshot_take(folder, pattern, &before);
 }
 
-// The changes since the last look, as "create a, move b"; the next look is this one.
+// Returns the changes since the last snapshot, like "create a, move b", and keeps the new snapshot.
 static const char *changes(const char *pattern, uint32_t wanted)
 {
     static char text[1024];
@@ -69,11 +69,11 @@ static const char *changes(const char *pattern, uint32_t wanted)
     return text;
 }
 
-static void files_come_change_and_go(void **state)
+static void create_change_and_remove_are_detected(void **state)
 {
     (void)state;
     write_file("old", "1");
-    look(NULL);
+    take_snapshot(NULL);
     assert_string_equal(changes(NULL, DEFINITION_FILE_ALL), "");
     write_file("new", "1");
     assert_string_equal(changes(NULL, DEFINITION_FILE_ALL), "create new");
@@ -83,27 +83,28 @@ static void files_come_change_and_go(void **state)
     assert_string_equal(changes(NULL, DEFINITION_FILE_ALL), "remove old");
 }
 
-static void another_name_is_a_move(void **state)
+static void rename_is_a_move(void **state)
 {
     (void)state;
     write_file("a", "1");
-    look(NULL);
+    take_snapshot(NULL);
     assert_int_equal(rename("a", "b"), 0);
     assert_string_equal(changes(NULL, DEFINITION_FILE_ALL), "move b");
-    assert_int_equal(rename("b", "c.part"), 0); // out of the pattern: for the pattern it went
-    look("*.csv");
+    // The file does not match the pattern until it is renamed again
+    assert_int_equal(rename("b", "c.part"), 0);
+    take_snapshot("*.csv");
     assert_int_equal(rename("c.part", "c.csv"), 0);
     assert_string_equal(changes("*.csv", DEFINITION_FILE_ALL), "create c.csv");
 }
 
-static void only_what_is_wanted_counts(void **state)
+static void only_wanted_changes_are_reported(void **state)
 {
     (void)state;
-    look("*.csv");
+    take_snapshot("*.csv");
     write_file("x.txt", "1");
     write_file("x.csv", "1");
     assert_string_equal(changes("*.csv", DEFINITION_FILE_REMOVE), "");
-    look(NULL);
+    take_snapshot(NULL);
     unlink("x.csv");
     unlink("x.txt");
     assert_string_equal(changes(NULL, DEFINITION_FILE_CREATE | DEFINITION_FILE_CHANGE), "");
@@ -114,7 +115,7 @@ static void a_replaced_folder_is_compared_by_names(void **state)
     (void)state;
     char other[80];
     write_file("kept", "1");
-    look(NULL);
+    take_snapshot(NULL);
     snprintf(other, sizeof other, "%s.old", folder);
     assert_int_equal(rename(folder, other), 0);
     assert_string_equal(changes(NULL, DEFINITION_FILE_ALL), "remove kept");
@@ -148,11 +149,11 @@ static void a_path_may_be_one_file(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(files_come_change_and_go, enter, leave),
-        cmocka_unit_test_setup_teardown(another_name_is_a_move, enter, leave),
-        cmocka_unit_test_setup_teardown(only_what_is_wanted_counts, enter, leave),
-        cmocka_unit_test_setup_teardown(a_replaced_folder_is_compared_by_names, enter, leave),
-        cmocka_unit_test_setup_teardown(a_path_may_be_one_file, enter, leave),
+        cmocka_unit_test_setup_teardown(create_change_and_remove_are_detected, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(rename_is_a_move, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(only_wanted_changes_are_reported, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_replaced_folder_is_compared_by_names, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_path_may_be_one_file, set_up, tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

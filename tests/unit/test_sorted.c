@@ -1,4 +1,4 @@
-// test_sorted.c - an array that is kept in order: things are found, and new ones come to their place.
+// test_sorted.c - search and insertion in sorted arrays.
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdlib.h>
@@ -47,8 +47,8 @@ static void nothing_is_found_in_an_empty_array(void **state)
     assert_int_equal(at, 0);
 }
 
-// Keys 3, 10, 17, ... each once, in an order that begins and ends somewhere in the middle.
-static void whatever_the_order_of_coming_the_array_is_in_order(void **state)
+// Inserts the keys 3, 10, 17, ... in a scrambled order.
+static void array_stays_sorted_for_any_insertion_order(void **state)
 {
     (void)state;
     enum { COUNT = 101, STEP = 37 };
@@ -63,7 +63,7 @@ static void whatever_the_order_of_coming_the_array_is_in_order(void **state)
         assert_true(find(&pairs, 3 + 7 * rank, &at));
         assert_int_equal(at, rank);
         assert_int_equal(pairs.items[at].value, rank);
-        assert_false(find(&pairs, 4 + 7 * rank, &at)); // between this one and the next
+        assert_false(find(&pairs, 4 + 7 * rank, &at)); // a missing key between this element and the next
         assert_int_equal(at, rank + 1);
     }
     free(pairs.items);
@@ -73,7 +73,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(nothing_is_found_in_an_empty_array),
-        cmocka_unit_test(whatever_the_order_of_coming_the_array_is_in_order),
+        cmocka_unit_test(array_stays_sorted_for_any_insertion_order),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

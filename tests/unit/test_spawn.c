@@ -1,4 +1,5 @@
-// test_spawn.c - real processes: how they start, what they find, what they leave, and why they do not start.
+// test_spawn.c - tests spawning real processes: their environment, resource leaks, and the reasons reported
+// when they cannot start.
 #include "node/io/runner/exec/spawn.h"
 
 #include <dirent.h>
@@ -22,7 +23,7 @@
 #include "proto/reason.h"
 #include "tests/unit/support_dir.h"
 
-struct world {
+struct fixture {
     char path[SUPPORT_DIR_ROOM];
     struct account_cache accounts;
     const struct account *me;
@@ -30,37 +31,37 @@ struct world {
     struct spawn_process process;
     struct reason reason;
     struct buffer output, errors;
-    int status; // as wait() gives it
+    int status; // wait status from waitpid()
 };
 
 static char *const SMALL_ENVIRONMENT[] = {(char[]){"A=1"}, NULL};
 
 static int set_up(void **state)
 {
-    struct world *world = base_alloc(1, sizeof *world);
+    struct fixture *fixture = base_alloc(1, sizeof *fixture);
     const struct passwd *entry = getpwuid(geteuid());
-    support_dir_make(world->path);
-    world->me = account_find(&world->accounts, entry->pw_name, 1);
-    world->request = (struct spawn_request){.environment = SMALL_ENVIRONMENT,
-                                            .path = ENVIRONMENT_PATH,
-                                            .account = world->me,
-                                            .directory = world->path};
-    *state = world;
-    return world->me == NULL;
+    support_dir_make(fixture->path);
+    fixture->me = account_find(&fixture->accounts, entry->pw_name, 1);
+    fixture->request = (struct spawn_request){.environment = SMALL_ENVIRONMENT,
+                                              .path = ENVIRONMENT_PATH,
+                                              .account = fixture->me,
+                                              .directory = fixture->path};
+    *state = fixture;
+    return fixture->me == NULL;
 }
 
 static int tear_down(void **state)
 {
-    struct world *world = *state;
-    account_cache_deinit(&world->accounts);
-    buffer_deinit(&world->output);
-    buffer_deinit(&world->errors);
-    support_dir_remove(world->path);
-    free(world);
+    struct fixture *fixture = *state;
+    account_cache_deinit(&fixture->accounts);
+    buffer_deinit(&fixture->output);
+    buffer_deinit(&fixture->errors);
+    support_dir_remove(fixture->path);
+    free(fixture);
     return 0;
 }
 
-// Reads both until their other ends are closed.
+// Reads stdout and stderr until both reach end of file.
 static void drain(struct spawn_process *process, struct buffer *output, struct buffer *errors)
 {
     uint8_t chunk[64 * 1024];
@@ -81,36 +82,36 @@ static void drain(struct spawn_process *process, struct buffer *output, struct b
     }
 }
 
-static bool start(struct world *world, const char *const *argv)
+static bool start(struct fixture *fixture, const char *const *argv)
 {
     char *arguments[16] = {0};
     for (size_t i = 0; argv[i]; i++)
         arguments[i] = base_copy_text(argv[i]);
-    world->request.argv = arguments;
-    bool started = spawn_start(&world->request, &world->process, &world->reason);
+    fixture->request.argv = arguments;
+    bool started = spawn_start(&fixture->request, &fixture->process, &fixture->reason);
     for (size_t i = 0; arguments[i]; i++)
         free(arguments[i]);
     return started;
 }
 
-static void finish(struct world *world)
+static void finish(struct fixture *fixture)
 {
-    buffer_clear(&world->output);
-    buffer_clear(&world->errors);
-    drain(&world->process, &world->output, &world->errors);
-    assert_int_equal(waitpid(world->process.pid, &world->status, 0), world->process.pid);
+    buffer_clear(&fixture->output);
+    buffer_clear(&fixture->errors);
+    drain(&fixture->process, &fixture->output, &fixture->errors);
+    assert_int_equal(waitpid(fixture->process.pid, &fixture->status, 0), fixture->process.pid);
 }
 
-static void run(struct world *world, const char *const *argv)
+static void run(struct fixture *fixture, const char *const *argv)
 {
-    assert_true(start(world, argv));
-    finish(world);
+    assert_true(start(fixture, argv));
+    finish(fixture);
 }
 
-static void run_shell(struct world *world, const char *text)
+static void run_shell(struct fixture *fixture, const char *text)
 {
     const char *const argv[] = {"/bin/sh", "-c", text, NULL};
-    run(world, argv);
+    run(fixture, argv);
 }
 
 static const char *text_of(struct buffer *buffer)
@@ -122,107 +123,107 @@ static const char *text_of(struct buffer *buffer)
 
 static void output_errors_and_exit_code_come_back(void **state)
 {
-    struct world *world = *state;
-    run_shell(world, "echo to-out; echo to-err >&2; exit 7");
-    assert_string_equal(text_of(&world->output), "to-out\n");
-    assert_string_equal(text_of(&world->errors), "to-err\n");
-    assert_true(WIFEXITED(world->status));
-    assert_int_equal(WEXITSTATUS(world->status), 7);
+    struct fixture *fixture = *state;
+    run_shell(fixture, "echo to-out; echo to-err >&2; exit 7");
+    assert_string_equal(text_of(&fixture->output), "to-out\n");
+    assert_string_equal(text_of(&fixture->errors), "to-err\n");
+    assert_true(WIFEXITED(fixture->status));
+    assert_int_equal(WEXITSTATUS(fixture->status), 7);
 }
 
-static void a_command_killed_by_a_signal_says_which(void **state)
+static void terminating_signal_is_reported(void **state)
 {
-    struct world *world = *state;
-    run_shell(world, "kill -9 $$");
-    assert_true(WIFSIGNALED(world->status));
-    assert_int_equal(WTERMSIG(world->status), SIGKILL);
+    struct fixture *fixture = *state;
+    run_shell(fixture, "kill -9 $$");
+    assert_true(WIFSIGNALED(fixture->status));
+    assert_int_equal(WTERMSIG(fixture->status), SIGKILL);
 }
 
 static void arguments_reach_the_command_untouched(void **state)
 {
-    struct world *world = *state;
+    struct fixture *fixture = *state;
     const char *const argv[] = {"printf", "<%s>", "a b", "$HOME", "'\"", "*", NULL};
-    run(world, argv);
-    assert_string_equal(text_of(&world->output), "<a b><$HOME><'\"><*>");
+    run(fixture, argv);
+    assert_string_equal(text_of(&fixture->output), "<a b><$HOME><'\"><*>");
 }
 
-static void a_command_is_looked_for_in_its_own_path(void **state)
+static void command_is_searched_in_the_jobs_path(void **state)
 {
-    struct world *world = *state;
+    struct fixture *fixture = *state;
     char tool[SUPPORT_DIR_ROOM + 16], path[2 * SUPPORT_DIR_ROOM];
     const char *const argv[] = {"my-tool", NULL};
-    assert_false(start(world, argv));
-    snprintf(tool, sizeof tool, "%s/my-tool", world->path);
+    assert_false(start(fixture, argv));
+    snprintf(tool, sizeof tool, "%s/my-tool", fixture->path);
     FILE *file = fopen(tool, "w");
     fputs("#!/bin/sh\necho found\n", file);
     fchmod(fileno(file), 0755);
     fclose(file);
-    snprintf(path, sizeof path, "/nonexistent:%s:/bin", world->path);
-    world->request.path = path;
-    run(world, argv);
-    assert_string_equal(text_of(&world->output), "found\n");
+    snprintf(path, sizeof path, "/nonexistent:%s:/bin", fixture->path);
+    fixture->request.path = path;
+    run(fixture, argv);
+    assert_string_equal(text_of(&fixture->output), "found\n");
 }
 
-static void a_missing_command_is_a_reason_and_not_a_process(void **state)
+static void missing_command_gives_a_reason_and_no_process(void **state)
 {
-    struct world *world = *state;
+    struct fixture *fixture = *state;
     const char *const bare[] = {"no-such-command", NULL};
     const char *const whole[] = {"/no/such/command", NULL};
-    assert_false(start(world, bare));
-    assert_string_equal(reason_text(world->reason.packed).text, "exec: not found: no-such-command");
-    assert_false(start(world, whole));
-    assert_string_equal(reason_text(world->reason.packed).text, "exec: not found: /no/such/command");
-    assert_int_equal(waitpid(-1, NULL, WNOHANG), -1); // no child is left
+    assert_false(start(fixture, bare));
+    assert_string_equal(reason_text(fixture->reason.packed).text, "exec: not found: no-such-command");
+    assert_false(start(fixture, whole));
+    assert_string_equal(reason_text(fixture->reason.packed).text, "exec: not found: /no/such/command");
+    assert_int_equal(waitpid(-1, NULL, WNOHANG), -1); // no child process is left behind
 }
 
 static void a_file_that_is_no_program_is_not_executable(void **state)
 {
-    struct world *world = *state;
+    struct fixture *fixture = *state;
     char path[SUPPORT_DIR_ROOM + 16];
-    snprintf(path, sizeof path, "%s/data", world->path);
+    snprintf(path, sizeof path, "%s/data", fixture->path);
     int fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0644);
     assert_int_equal(write(fd, "just text\n", 10), 10);
     const char *const argv[] = {path, NULL};
     const char *const bare[] = {"data", NULL};
-    assert_false(start(world, argv));
-    assert_non_null(strstr(reason_text(world->reason.packed).text, "exec: not executable: "));
-    world->request.path = world->path;
-    assert_false(start(world, bare));
-    assert_string_equal(reason_text(world->reason.packed).text, "exec: not executable: data");
+    assert_false(start(fixture, argv));
+    assert_non_null(strstr(reason_text(fixture->reason.packed).text, "exec: not executable: "));
+    fixture->request.path = fixture->path;
+    assert_false(start(fixture, bare));
+    assert_string_equal(reason_text(fixture->reason.packed).text, "exec: not executable: data");
     close(fd);
 }
 
-static void expect_no_interpreter(struct world *world, const char *text, const char *reason)
+static void expect_no_interpreter(struct fixture *fixture, const char *text, const char *reason)
 {
     char path[SUPPORT_DIR_ROOM + 16], expected[2 * SUPPORT_DIR_ROOM];
-    snprintf(path, sizeof path, "%s/script", world->path);
+    snprintf(path, sizeof path, "%s/script", fixture->path);
     FILE *file = fopen(path, "w");
     fputs(text, file);
     fchmod(fileno(file), 0755);
     fclose(file);
-    assert_false(start(world, (const char *const[]){path, NULL}));
+    assert_false(start(fixture, (const char *const[]){path, NULL}));
     snprintf(expected, sizeof expected, "exec: %s: %s", reason, path);
-    assert_string_equal(reason_text(world->reason.packed).text, expected);
+    assert_string_equal(reason_text(fixture->reason.packed).text, expected);
 }
 
-static void a_script_without_its_interpreter_is_not_called_missing(void **state)
+static void missing_interpreter_is_reported_as_such(void **state)
 {
-    struct world *world = *state;
-    expect_no_interpreter(world, "#!/bin/sh\r\necho hello\r\n",
+    struct fixture *fixture = *state;
+    expect_no_interpreter(fixture, "#!/bin/sh\r\necho hello\r\n",
                           "Windows line endings, so interpreter \"/bin/sh\\r\" is not found");
-    expect_no_interpreter(world, "echo hello\n", "a script needs a first line like #!/bin/sh");
-    expect_no_interpreter(world, "#!\necho hello\n", "the #! line names no interpreter");
-    expect_no_interpreter(world, "\177ELF", "built for another processor architecture");
-    expect_no_interpreter(world, "#!/no/such/python -u\n", "interpreter \"/no/such/python -u\" not found");
+    expect_no_interpreter(fixture, "echo hello\n", "a script needs a first line like #!/bin/sh");
+    expect_no_interpreter(fixture, "#!\necho hello\n", "the #! line names no interpreter");
+    expect_no_interpreter(fixture, "\177ELF", "built for another processor architecture");
+    expect_no_interpreter(fixture, "#!/no/such/python -u\n", "interpreter \"/no/such/python -u\" not found");
 }
 
-static void a_missing_folder_is_named(void **state)
+static void missing_directory_is_named(void **state)
 {
-    struct world *world = *state;
+    struct fixture *fixture = *state;
     const char *const argv[] = {"true", NULL};
-    world->request.directory = "/no/such/folder";
-    assert_false(start(world, argv));
-    assert_string_equal(reason_text(world->reason.packed).text,
+    fixture->request.directory = "/no/such/folder";
+    assert_false(start(fixture, argv));
+    assert_string_equal(reason_text(fixture->reason.packed).text,
                         "directory: No such file or directory: /no/such/folder");
 }
 
@@ -234,63 +235,63 @@ static void a_reason_is_cut_between_characters(void **state)
         char text[400] = "xxxx";
         text[shift] = '\0';
         while (strlen(text) < 300)
-            strcat(text, "\u20ac"); // three bytes each
+            strcat(text, "\u20ac"); // a three-byte UTF-8 character
         reason_copy(reason, sizeof reason, text);
         assert_int_equal((strlen(reason) - shift) % 3, 0);
         assert_true(strlen(reason) >= FRAME_REASON_ROOM - 4);
     }
 }
 
-static void the_folder_is_the_one_asked_for_else_home(void **state)
+static void working_directory_defaults_to_home(void **state)
 {
-    struct world *world = *state;
-    struct account homeless = *world->me;
+    struct fixture *fixture = *state;
+    struct account homeless = *fixture->me;
     const char *const argv[] = {"pwd", NULL};
-    run(world, argv);
-    assert_memory_equal(text_of(&world->output), world->path, strlen(world->path));
-    world->request.directory = NULL;
+    run(fixture, argv);
+    assert_memory_equal(text_of(&fixture->output), fixture->path, strlen(fixture->path));
+    fixture->request.directory = NULL;
     strcpy(homeless.home, "/nonexistent");
-    world->request.account = &homeless;
-    run(world, argv);
-    assert_string_equal(text_of(&world->output), "/\n");
+    fixture->request.account = &homeless;
+    run(fixture, argv);
+    assert_string_equal(text_of(&fixture->output), "/\n");
     strcpy(homeless.home, "/no/such/home");
-    assert_false(start(world, argv));
+    assert_false(start(fixture, argv));
     assert_string_equal(
-        reason_text(world->reason.packed).text,
+        reason_text(fixture->reason.packed).text,
         "home: No such file or directory: /no/such/home; create it, or give the job a directory");
     strcpy(homeless.home, "/usr");
-    run(world, argv);
-    assert_string_equal(text_of(&world->output), "/usr\n");
-    world->request.directory = "bin/..";
-    run(world, argv);
-    assert_string_equal(text_of(&world->output), "/usr\n");
+    run(fixture, argv);
+    assert_string_equal(text_of(&fixture->output), "/usr\n");
+    fixture->request.directory = "bin/..";
+    run(fixture, argv);
+    assert_string_equal(text_of(&fixture->output), "/usr\n");
 }
 
 static void standard_input_is_empty_or_the_given_text(void **state)
 {
-    struct world *world = *state;
+    struct fixture *fixture = *state;
     struct buffer large = {0};
-    run_shell(world, "wc -c; readlink /proc/self/fd/0");
-    assert_string_equal(text_of(&world->output), "0\n/dev/null\n");
+    run_shell(fixture, "wc -c; readlink /proc/self/fd/0");
+    assert_string_equal(text_of(&fixture->output), "0\n/dev/null\n");
     for (int i = 0; i < 200000; i++)
         buffer_add_u8(&large, 'x');
-    world->request.standard_input = buffer_view(&large);
-    run_shell(world, "wc -c");
-    assert_string_equal(text_of(&world->output), "200000\n");
+    fixture->request.standard_input = buffer_view(&large);
+    run_shell(fixture, "wc -c");
+    assert_string_equal(text_of(&fixture->output), "200000\n");
     buffer_deinit(&large);
 }
 
 static void huge_output_passes_through(void **state)
 {
-    struct world *world = *state;
-    run_shell(world, "head -c 20000000 /dev/zero; head -c 100000 /dev/zero >&2");
-    assert_int_equal(world->output.size, 20000000);
-    assert_int_equal(world->errors.size, 100000);
+    struct fixture *fixture = *state;
+    run_shell(fixture, "head -c 20000000 /dev/zero; head -c 100000 /dev/zero >&2");
+    assert_int_equal(fixture->output.size, 20000000);
+    assert_int_equal(fixture->errors.size, 100000);
 }
 
-static void the_environment_is_exactly_the_one_promised(void **state)
+static void environment_has_exactly_the_documented_variables(void **state)
 {
-    struct world *world = *state;
+    struct fixture *fixture = *state;
     struct environment environment;
     struct definition_pair own[] = {{"GREETING", "hello"}, {"LANG", "de_DE.UTF-8"}};
     struct definition definition = {.environment = own, .environment_count = 2};
@@ -302,30 +303,31 @@ static void the_environment_is_exactly_the_one_promised(void **state)
                                      .cause = "boot"};
     char expected[2048];
     setenv("SECRET_OF_THE_AGENT", "x", 1);
-    environment_init(&environment, &definition, world->me, &of_run);
+    environment_init(&environment, &definition, fixture->me, &of_run);
     environment_set(&environment, "KATYDID_BOOT", "b0");
-    world->request.environment = environment.entries;
-    world->request.path = environment_find(&environment, "PATH");
+    fixture->request.environment = environment.entries;
+    fixture->request.path = environment_find(&environment, "PATH");
     const char *const argv[] = {"env", NULL};
-    run(world, argv);
+    run(fixture, argv);
     snprintf(expected, sizeof expected,
              "PATH=%s\nHOME=%s\nUSER=%s\nLOGNAME=%s\nSHELL=/bin/sh\nLANG=de_DE.UTF-8\nGREETING=hello\n"
              "KATYDID_JOB=main/digest\nKATYDID_RUN=ab010000000000000000000000000000\n"
              "KATYDID_DUE=2026-09-21T14:13:20.123Z\nKATYDID_ATTEMPT=2\nKATYDID_NODE=nas\n"
              "KATYDID_CAUSE=boot\nKATYDID_BOOT=b0\n",
-             ENVIRONMENT_PATH, world->me->home, world->me->name, world->me->name);
-    assert_string_equal(text_of(&world->output), expected);
+             ENVIRONMENT_PATH, fixture->me->home, fixture->me->name, fixture->me->name);
+    assert_string_equal(text_of(&fixture->output), expected);
     environment_deinit(&environment);
 }
 
 static void no_descriptor_leaks_into_the_command(void **state)
 {
-    struct world *world = *state;
-    int leaky = open("/dev/zero", O_RDONLY); // not close-on-exec
+    struct fixture *fixture = *state;
+    int leaky = open("/dev/zero", O_RDONLY); // deliberately without O_CLOEXEC
     int far = dup2(leaky, 500);
     const char *const argv[] = {"ls", "/proc/self/fd", NULL};
-    run(world, argv);
-    assert_string_equal(text_of(&world->output), "0\n1\n2\n3\n"); // 3 is the folder that ls reads
+    run(fixture, argv);
+    // Descriptor 3 is the directory that ls reads
+    assert_string_equal(text_of(&fixture->output), "0\n1\n2\n3\n");
     close(leaky);
     close(far);
 }
@@ -340,34 +342,35 @@ static int count_descriptors(void)
     return count;
 }
 
-static void nothing_stays_open_here_after_success_or_failure(void **state)
+static void parent_leaks_no_descriptors(void **state)
 {
-    struct world *world = *state;
+    struct fixture *fixture = *state;
     const char *const missing[] = {"no-such-command", NULL};
     int before = count_descriptors();
-    world->request.standard_input = bytes_of_text("text");
+    fixture->request.standard_input = bytes_of_text("text");
     for (int i = 0; i < 20; i++) {
-        assert_false(start(world, missing));
-        run_shell(world, "true");
+        assert_false(start(fixture, missing));
+        run_shell(fixture, "true");
     }
     assert_int_equal(count_descriptors(), before);
 }
 
 static void a_command_leads_its_own_session_with_default_signals_and_limits(void **state)
 {
-    struct world *world = *state;
+    struct fixture *fixture = *state;
     signal(SIGPIPE, SIG_IGN);
-    run_shell(world, "read -r pid name state parent group session rest </proc/$$/stat; "
-                     "[ $pid = $group ] && [ $pid = $session ] && echo leader; ulimit -c; ulimit -n; umask; "
-                     "exec grep -E '^(SigBlk|SigIgn|NoNewPrivs)' /proc/self/status");
-    assert_string_equal(text_of(&world->output),
+    run_shell(fixture,
+              "read -r pid name state parent group session rest </proc/$$/stat; "
+              "[ $pid = $group ] && [ $pid = $session ] && echo leader; ulimit -c; ulimit -n; umask; "
+              "exec grep -E '^(SigBlk|SigIgn|NoNewPrivs)' /proc/self/status");
+    assert_string_equal(text_of(&fixture->output),
                         "leader\n0\n1024\n0022\nSigBlk:\t0000000000000000\nSigIgn:\t0000000000000000\n"
                         "NoNewPrivs:\t1\n");
 }
 
-static void a_command_starts_while_we_hold_more_descriptors_than_it_may(void **state)
+static void command_starts_when_parent_exceeds_its_descriptor_limit(void **state)
 {
-    struct world *world = *state;
+    struct fixture *fixture = *state;
     struct rlimit before, enough;
     int held[1200];
     assert_int_equal(getrlimit(RLIMIT_NOFILE, &before), 0);
@@ -376,28 +379,28 @@ static void a_command_starts_while_we_hold_more_descriptors_than_it_may(void **s
     assert_int_equal(setrlimit(RLIMIT_NOFILE, &enough), 0);
     for (size_t i = 0; i < COUNT_OF(held); i++)
         held[i] = open("/dev/null", O_RDONLY | O_CLOEXEC);
-    bool started = start(world, (const char *const[]){"/bin/sh", "-c", "cat; ulimit -n", NULL});
+    bool started = start(fixture, (const char *const[]){"/bin/sh", "-c", "cat; ulimit -n", NULL});
     for (size_t i = 0; i < COUNT_OF(held); i++) {
         if (held[i] >= 0)
             close(held[i]);
     }
     assert_int_equal(setrlimit(RLIMIT_NOFILE, &before), 0);
     assert_true(started);
-    finish(world);
-    assert_string_equal(text_of(&world->output), "1024\n");
+    finish(fixture);
+    assert_string_equal(text_of(&fixture->output), "1024\n");
 }
 
 static void a_command_dies_with_the_process_that_started_it(void **state)
 {
-    struct world *world = *state;
+    struct fixture *fixture = *state;
     int alive[2];
     assert_int_equal(pipe(alive), 0);
     pid_t runner = fork();
     if (runner == 0) {
         const char *const argv[] = {"/bin/sh", "-c", "exec sleep 1000", NULL};
         close(alive[0]);
-        bool started = start(world, argv);
-        assert_int_equal(write(alive[1], &world->process.pid, sizeof world->process.pid), sizeof(pid_t));
+        bool started = start(fixture, argv);
+        assert_int_equal(write(alive[1], &fixture->process.pid, sizeof fixture->process.pid), sizeof(pid_t));
         _exit(!started);
     }
     pid_t job = 0;
@@ -411,59 +414,59 @@ static void a_command_dies_with_the_process_that_started_it(void **state)
 
 static void killing_the_group_reaches_a_grandchild(void **state)
 {
-    struct world *world = *state;
+    struct fixture *fixture = *state;
     const char *const argv[] = {"/bin/sh", "-c", "(sleep 1000 & echo $!; wait) & wait", NULL};
-    assert_true(start(world, argv));
+    assert_true(start(fixture, argv));
     char line[32] = "";
-    while (read(world->process.output, line, sizeof line - 1) <= 0)
+    while (read(fixture->process.output, line, sizeof line - 1) <= 0)
         usleep(1000);
     pid_t grandchild = (pid_t)atol(line);
     assert_int_equal(kill(grandchild, 0), 0);
-    assert_int_equal(kill(-world->process.pid, SIGKILL), 0);
-    finish(world); // returns only when nobody holds the pipe any more, the grandchild included
-    assert_true(WIFSIGNALED(world->status));
+    assert_int_equal(kill(-fixture->process.pid, SIGKILL), 0);
+    finish(fixture); // returns only after every process, including the grandchild, has closed the pipe
+    assert_true(WIFSIGNALED(fixture->status));
 }
 
 static void root_becomes_the_user_with_the_users_groups(void **state)
 {
-    struct world *world = *state;
+    struct fixture *fixture = *state;
     if (geteuid() != 0) {
         print_message("needs root\n");
         skip();
     }
-    world->request.account = account_find(&world->accounts, "nobody", 1);
-    world->request.directory = "/";
-    assert_non_null(world->request.account);
-    run_shell(world, "id -u; id -G; grep -E '^Cap(Prm|Eff)' /proc/$$/status");
+    fixture->request.account = account_find(&fixture->accounts, "nobody", 1);
+    fixture->request.directory = "/";
+    assert_non_null(fixture->request.account);
+    run_shell(fixture, "id -u; id -G; grep -E '^Cap(Prm|Eff)' /proc/$$/status");
     char expected[200];
     struct passwd *nobody = getpwnam("nobody");
     snprintf(expected, sizeof expected, "%d\n%d\nCapPrm:\t0000000000000000\nCapEff:\t0000000000000000\n",
              (int)nobody->pw_uid, (int)nobody->pw_gid);
-    assert_string_equal(text_of(&world->output), expected);
+    assert_string_equal(text_of(&fixture->output), expected);
 }
 
-static void the_folder_is_opened_with_the_rights_of_the_user(void **state)
+static void directory_is_entered_with_the_users_permissions(void **state)
 {
-    struct world *world = *state;
+    struct fixture *fixture = *state;
     const char *const argv[] = {"true", NULL};
     if (geteuid() != 0) {
         print_message("needs root\n");
         skip();
     }
-    assert_int_equal(chmod(world->path, 0700), 0);
-    world->request.account = account_find(&world->accounts, "nobody", 1);
-    assert_false(start(world, argv));
-    assert_non_null(strstr(reason_text(world->reason.packed).text, "directory: Permission denied: "));
+    assert_int_equal(chmod(fixture->path, 0700), 0);
+    fixture->request.account = account_find(&fixture->accounts, "nobody", 1);
+    assert_false(start(fixture, argv));
+    assert_non_null(strstr(reason_text(fixture->reason.packed).text, "directory: Permission denied: "));
 }
 
-static void an_unknown_user_is_not_found_and_answers_are_remembered(void **state)
+static void unknown_user_is_not_found_and_lookups_are_cached(void **state)
 {
-    struct world *world = *state;
-    assert_null(account_find(&world->accounts, "no-such-user", 1));
-    const struct account *first = account_find(&world->accounts, "nobody", 1);
+    struct fixture *fixture = *state;
+    assert_null(account_find(&fixture->accounts, "no-such-user", 1));
+    const struct account *first = account_find(&fixture->accounts, "nobody", 1);
     gid_t *groups = first->groups;
-    assert_ptr_equal(account_find(&world->accounts, "nobody", ACCOUNT_AGE_MS)->groups, groups);
-    const struct account *again = account_find(&world->accounts, "nobody", ACCOUNT_AGE_MS + 2);
+    assert_ptr_equal(account_find(&fixture->accounts, "nobody", ACCOUNT_AGE_MS)->groups, groups);
+    const struct account *again = account_find(&fixture->accounts, "nobody", ACCOUNT_AGE_MS + 2);
     assert_ptr_equal(again, first);
     assert_int_equal(again->group_count >= 1, 1);
 }
@@ -473,27 +476,27 @@ int main(void)
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
     const struct CMUnitTest tests[] = {
         TEST(output_errors_and_exit_code_come_back),
-        TEST(a_command_killed_by_a_signal_says_which),
+        TEST(terminating_signal_is_reported),
         TEST(arguments_reach_the_command_untouched),
-        TEST(a_command_is_looked_for_in_its_own_path),
-        TEST(a_missing_command_is_a_reason_and_not_a_process),
+        TEST(command_is_searched_in_the_jobs_path),
+        TEST(missing_command_gives_a_reason_and_no_process),
         TEST(a_file_that_is_no_program_is_not_executable),
-        TEST(a_script_without_its_interpreter_is_not_called_missing),
-        TEST(a_missing_folder_is_named),
+        TEST(missing_interpreter_is_reported_as_such),
+        TEST(missing_directory_is_named),
         TEST(a_reason_is_cut_between_characters),
-        TEST(the_folder_is_the_one_asked_for_else_home),
+        TEST(working_directory_defaults_to_home),
         TEST(standard_input_is_empty_or_the_given_text),
         TEST(huge_output_passes_through),
-        TEST(the_environment_is_exactly_the_one_promised),
+        TEST(environment_has_exactly_the_documented_variables),
         TEST(no_descriptor_leaks_into_the_command),
-        TEST(nothing_stays_open_here_after_success_or_failure),
+        TEST(parent_leaks_no_descriptors),
         TEST(a_command_leads_its_own_session_with_default_signals_and_limits),
-        TEST(a_command_starts_while_we_hold_more_descriptors_than_it_may),
+        TEST(command_starts_when_parent_exceeds_its_descriptor_limit),
         TEST(a_command_dies_with_the_process_that_started_it),
         TEST(killing_the_group_reaches_a_grandchild),
         TEST(root_becomes_the_user_with_the_users_groups),
-        TEST(the_folder_is_opened_with_the_rights_of_the_user),
-        TEST(an_unknown_user_is_not_found_and_answers_are_remembered),
+        TEST(directory_is_entered_with_the_users_permissions),
+        TEST(unknown_user_is_not_found_and_lookups_are_cached),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

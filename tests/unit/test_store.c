@@ -32,7 +32,7 @@ static void put_authority(uint64_t number)
 static struct hash put_pause(uint64_t stamp)
 {
     struct buffer body = {0};
-    buffer_add_u64(&body, stamp); // the store does not read it
+    buffer_add_u64(&body, stamp); // the store does not parse the body
     return support_store_sign(fixture, 2, ENVELOPE_PAUSE, &body);
 }
 
@@ -55,7 +55,7 @@ static void records_are_loaded_authority_first_and_in_order(void **state)
     support_rows_deinit(&rows);
 }
 
-// The rows' envelopes are gone once gathered, so the numbers are read while they pass.
+// Checks each event as it arrives, because collected rows no longer have their envelopes.
 static void authority_entries_come_by_number(void **state)
 {
     (void)state;
@@ -84,7 +84,7 @@ static void authority_entries_come_by_number(void **state)
     assert_int_equal(expected, 13);
 }
 
-static void a_meta_value_is_replaced_and_an_empty_one_forgotten(void **state)
+static void meta_value_is_replaced_and_empty_value_deletes_it(void **state)
 {
     (void)state;
     struct support_rows rows;
@@ -98,24 +98,24 @@ static void a_meta_value_is_replaced_and_an_empty_one_forgotten(void **state)
     support_rows_deinit(&rows);
 }
 
-static void only_cursors_that_no_other_covers_are_loaded(void **state)
+static void superseded_cursors_are_not_loaded(void **state)
 {
     (void)state;
     struct support_rows rows;
     support_store_cursor(fixture, 1, 1000, 1);
     support_store_cursor(fixture, 1, 3000, 1);
-    support_store_cursor(fixture, 1, 2000, 1); // covered when it came
-    support_store_cursor(fixture, 2, 500, 9);  // somebody else's
+    support_store_cursor(fixture, 1, 2000, 1); // already superseded on arrival
+    support_store_cursor(fixture, 2, 500, 9);  // from another signer
     support_store_reload(fixture, &rows);
     assert_int_equal(rows.count, 2);
     assert_int_equal(rows.rows[0].is.cursor.decided_ms, 3000);
     assert_int_equal(rows.rows[1].is.cursor.decided_ms, 500);
     support_rows_deinit(&rows);
-    support_store_cursor(fixture, 1, 2500, 2); // less decided, but a higher epoch: both are needed
+    support_store_cursor(fixture, 1, 2500, 2); // earlier decided time but higher epoch, so both are kept
     support_store_reload(fixture, &rows);
     assert_int_equal(rows.count, 3);
     support_rows_deinit(&rows);
-    support_store_cursor(fixture, 1, 3000, 3); // covers both
+    support_store_cursor(fixture, 1, 3000, 3); // supersedes both
     support_store_reload(fixture, &rows);
     assert_int_equal(rows.count, 2);
     support_rows_deinit(&rows);
@@ -141,8 +141,8 @@ static void old_claims_are_loaded_only_without_their_result(void **state)
     support_rows_deinit(&rows);
 }
 
-// Somebody wrote of a time a year ahead, and this clock shows a later one.
-static void what_was_done_last_is_loaded_though_all_clocks_were_wrong(void **state)
+// One result is dated a year ahead of the other, and the local clock is later still.
+static void newest_items_are_loaded_despite_wrong_clocks(void **state)
 {
     (void)state;
     struct support_rows rows;
@@ -156,7 +156,8 @@ static void what_was_done_last_is_loaded_though_all_clocks_were_wrong(void **sta
     support_rows_deinit(&rows);
 }
 
-// Ten due times of two jobs, a minute apart: those of `b` fail in odd minutes, but at 3 a rerun was ok.
+// Writes ten due times, a minute apart, for two jobs. Job `b` fails in odd minutes, but its retry at minute 3
+// succeeds.
 static void fill_history(void)
 {
     for (int64_t minute = 0; minute < 10; minute++) {
@@ -177,32 +178,32 @@ static void fill_history(void)
     }
 }
 
-static void runs_come_whole_from_the_newest_back(void **state)
+static void runs_query_returns_complete_runs_newest_first(void **state)
 {
     (void)state;
     struct support_rows rows;
     fill_history();
     struct effect_query query = {.query = 5, .kind = EFFECT_QUERY_RUNS, .job = "main/b", .limit = 3};
-    support_store_ask(fixture, &query, &rows);
+    support_store_query(fixture, &query, &rows);
     assert_true(rows.more);
     assert_int_equal(rows.count, 6);
     assert_int_equal(rows.rows[0].is.claim.occurrence.due_ms, SUPPORT_WALL_MS + 7 * MINUTE_MS);
     support_rows_deinit(&rows);
     query.job = "";
     query.limit = 20;
-    support_store_ask(fixture, &query, &rows);
+    support_store_query(fixture, &query, &rows);
     assert_false(rows.more);
     assert_int_equal(support_rows_count(&rows, EVENT_ROW_CLAIM), 20);
     assert_int_equal(support_rows_count(&rows, EVENT_ROW_RESULT), 21);
     support_rows_deinit(&rows);
     query.since_ms = SUPPORT_WALL_MS + 2 * MINUTE_MS;
     query.until_ms = SUPPORT_WALL_MS + 4 * MINUTE_MS;
-    support_store_ask(fixture, &query, &rows);
+    support_store_query(fixture, &query, &rows);
     assert_int_equal(support_rows_count(&rows, EVENT_ROW_CLAIM), 6);
     support_rows_deinit(&rows);
 }
 
-static void failed_runs_leave_out_what_a_rerun_made_good(void **state)
+static void failed_query_excludes_successful_retries(void **state)
 {
     (void)state;
     struct support_rows rows;
@@ -212,13 +213,13 @@ static void failed_runs_leave_out_what_a_rerun_made_good(void **state)
     support_store_claim(fixture, &claim);
     struct effect_query query = {
         .query = 5, .kind = EFFECT_QUERY_RUNS, .job = "", .limit = 50, .failed = true};
-    support_store_ask(fixture, &query, &rows);
-    assert_int_equal(support_rows_count(&rows, EVENT_ROW_CLAIM), 4); // minutes 1 5 7 9
+    support_store_query(fixture, &query, &rows);
+    assert_int_equal(support_rows_count(&rows, EVENT_ROW_CLAIM), 4); // minutes 1, 5, 7 and 9
     assert_int_equal(support_rows_count(&rows, EVENT_ROW_RESULT), 4);
     support_rows_deinit(&rows);
 }
 
-static void a_run_is_found_by_the_beginning_of_its_id(void **state)
+static void run_is_found_by_id_prefix(void **state)
 {
     (void)state;
     struct support_rows rows;
@@ -228,16 +229,16 @@ static void a_run_is_found_by_the_beginning_of_its_id(void **state)
     struct effect_query query = {.query = 1, .kind = EFFECT_QUERY_RUN, .job = "", .limit = 5};
     hex_encode(run.b, sizeof run.b, query.run_prefix);
     query.run_prefix[9] = '\0';
-    support_store_ask(fixture, &query, &rows);
+    support_store_query(fixture, &query, &rows);
     assert_int_equal(rows.count, 3); // the claim and both results of that due time
     support_rows_deinit(&rows);
     snprintf(query.run_prefix, sizeof query.run_prefix, "%s", "");
-    support_store_ask(fixture, &query, &rows);
+    support_store_query(fixture, &query, &rows);
     assert_int_equal(rows.count, 0);
     support_rows_deinit(&rows);
 }
 
-static void due_times_are_asked_by_window(void **state)
+static void due_times_are_queried_by_range(void **state)
 {
     (void)state;
     struct support_rows rows;
@@ -249,12 +250,12 @@ static void due_times_are_asked_by_window(void **state)
         .since_ms = SUPPORT_WALL_MS + MINUTE_MS,
         .until_ms = SUPPORT_WALL_MS + 3 * MINUTE_MS - 1,
     };
-    support_store_ask(fixture, &query, &rows);
+    support_store_query(fixture, &query, &rows);
     assert_int_equal(rows.count, 4);
     support_rows_deinit(&rows);
 }
 
-static void what_an_order_caused_is_found_by_the_order_and_in_one_piece(void **state)
+static void manual_run_is_found_by_cause_with_all_items(void **state)
 {
     (void)state;
     struct support_rows rows;
@@ -269,11 +270,11 @@ static void what_an_order_caused_is_found_by_the_order_and_in_one_piece(void **s
     support_store_claim(fixture, &claim);
     support_store_result(fixture, &result);
     struct effect_query query = {.query = 1, .kind = EFFECT_QUERY_CAUSE, .cause = order.cause};
-    support_store_ask(fixture, &query, &rows);
+    support_store_query(fixture, &query, &rows);
     assert_int_equal(rows.count, 2);
     support_rows_deinit(&rows);
     query = (struct effect_query){.query = 2, .kind = EFFECT_QUERY_RUNS, .job = "main/a", .limit = 1};
-    support_store_ask(fixture, &query, &rows);
+    support_store_query(fixture, &query, &rows);
     assert_int_equal(rows.count, 2);
     assert_true(hash_equal(&rows.rows[0].is.claim.occurrence.cause, &order.cause));
     support_rows_deinit(&rows);
@@ -298,7 +299,7 @@ static void put_segment(const struct run_id *run, uint32_t index, size_t size)
     free(data);
 }
 
-static void segments_come_by_index_however_they_arrived(void **state)
+static void segments_are_returned_in_index_order(void **state)
 {
     (void)state;
     struct support_rows rows;
@@ -310,7 +311,7 @@ static void segments_come_by_index_however_they_arrived(void **state)
     }
     struct effect_query query = {
         .query = 1, .kind = EFFECT_QUERY_SEGMENTS, .run = run, .from = 1, .limit = 2};
-    support_store_ask(fixture, &query, &rows);
+    support_store_query(fixture, &query, &rows);
     assert_int_equal(rows.count, 2);
     assert_true(rows.more);
     assert_int_equal(rows.text[0][0], 'b');
@@ -318,13 +319,13 @@ static void segments_come_by_index_however_they_arrived(void **state)
     assert_int_equal(rows.rows[0].is.segment.data.size, 10000);
     support_rows_deinit(&rows);
     query.from = 3;
-    support_store_ask(fixture, &query, &rows);
+    support_store_query(fixture, &query, &rows);
     assert_int_equal(rows.count, 1);
     assert_false(rows.more);
     support_rows_deinit(&rows);
 }
 
-static void put_story(const char *job, uint64_t second, const char *what)
+static void put_log_entry(const char *job, uint64_t second, const char *what)
 {
     struct effect_write write = {.kind = EFFECT_WRITE_STORY, .story = {.what = what}};
     snprintf(write.story.job, sizeof write.story.job, "%s", job);
@@ -332,14 +333,14 @@ static void put_story(const char *job, uint64_t second, const char *what)
     support_store_write(fixture, &write);
 }
 
-static void the_story_of_a_job_includes_lines_of_no_job(void **state)
+static void job_event_log_includes_node_entries(void **state)
 {
     (void)state;
     struct support_rows rows;
-    put_story("main/a", 3, "third");
-    put_story("main/a", 1, "first");
-    put_story("main/b", 1, "not ours");
-    put_story("", 2, "second");
+    put_log_entry("main/a", 3, "third");
+    put_log_entry("main/a", 1, "first");
+    put_log_entry("main/b", 1, "not ours");
+    put_log_entry("", 2, "second");
     struct effect_query query = {
         .query = 1,
         .kind = EFFECT_QUERY_STORY,
@@ -347,7 +348,7 @@ static void the_story_of_a_job_includes_lines_of_no_job(void **state)
         .since_ms = SUPPORT_WALL_MS,
         .until_ms = SUPPORT_WALL_MS + 3000,
     };
-    support_store_ask(fixture, &query, &rows);
+    support_store_query(fixture, &query, &rows);
     assert_int_equal(rows.count, 3);
     assert_string_equal(rows.text[0], "first");
     assert_string_equal(rows.text[1], "second");
@@ -355,7 +356,7 @@ static void the_story_of_a_job_includes_lines_of_no_job(void **state)
     assert_false(rows.more);
     support_rows_deinit(&rows);
     query.limit = 1;
-    support_store_ask(fixture, &query, &rows);
+    support_store_query(fixture, &query, &rows);
     assert_int_equal(rows.count, 1);
     assert_true(rows.more);
     support_rows_deinit(&rows);
@@ -375,13 +376,13 @@ static void retain(int64_t before_ms, uint32_t keep_runs)
 static size_t count_rows(const struct effect_query *query)
 {
     struct support_rows rows;
-    support_store_ask(fixture, query, &rows);
+    support_store_query(fixture, query, &rows);
     size_t count = rows.count;
     support_rows_deinit(&rows);
     return count;
 }
 
-// History is dropped by and by, so what has to be gone is asked for until it is.
+// Polls until the query returns `expected` rows, because pruning is incremental.
 static void expect_rows(const struct effect_query *query, size_t expected)
 {
     for (int round = 0; round < 1000 && count_rows(query) != expected; round++)
@@ -389,7 +390,7 @@ static void expect_rows(const struct effect_query *query, size_t expected)
     assert_int_equal(count_rows(query), expected);
 }
 
-static void what_was_written_for_times_that_never_were_is_undone(void **state)
+static void undo_removes_items_due_in_the_future(void **state)
 {
     (void)state;
     fill_history();
@@ -400,7 +401,7 @@ static void what_was_written_for_times_that_never_were_is_undone(void **state)
     size_t before = count_rows(&theirs);
     assert_int_equal(count_rows(&ours), 2 * 10);
     support_store_write(fixture, &write);
-    assert_int_equal(count_rows(&ours), 2 * 7); // what lies a little ahead was claimed by a right clock
+    assert_int_equal(count_rows(&ours), 2 * 7); // two further minutes are within the clock tolerance
     assert_int_equal(count_rows(&theirs), before);
     write.job = "";
     write.after_ms = 0;
@@ -430,7 +431,7 @@ static void retention_drops_old_ended_runs_with_their_output(void **state)
     assert_int_equal(count_rows(&theirs), before);
 }
 
-static void a_long_history_is_dropped_in_parts(void **state)
+static void long_history_is_pruned_in_batches(void **state)
 {
     (void)state;
     for (int64_t i = 0; i < 1500; i++) {
@@ -443,7 +444,7 @@ static void a_long_history_is_dropped_in_parts(void **state)
     expect_rows(&query, 10);
 }
 
-static void a_missed_week_goes_when_all_of_it_is_old(void **state)
+static void skip_range_is_pruned_only_when_entirely_old(void **state)
 {
     (void)state;
     const int64_t week_ms = 7 * 24 * 60 * MINUTE_MS;
@@ -459,11 +460,12 @@ static void a_missed_week_goes_when_all_of_it_is_old(void **state)
     ledger_verdicts_encode(&verdict, 1, &body);
     support_store_sign(fixture, 1, ENVELOPE_VERDICT, &body);
     struct ledger_occurrence within = support_due("a", SUPPORT_WALL_MS + week_ms / 2);
-    struct ledger_claim claim = support_claim(&within); // refused by somebody: the verdict covers it
+    // A claim without a result, covered by the skip record
+    struct ledger_claim claim = support_claim(&within);
     support_store_claim(fixture, &claim);
     const struct effect_query query = {.query = 1, .kind = EFFECT_QUERY_RUNS, .job = "main/a", .limit = 10};
     expect_rows(&query, 2);
-    retain(SUPPORT_WALL_MS + week_ms, 0); // its last due time is not old yet
+    retain(SUPPORT_WALL_MS + week_ms, 0); // the range's last due time is not yet before the cutoff
     expect_rows(&query, 2);
     retain(SUPPORT_WALL_MS + week_ms + 1, 0);
     expect_rows(&query, 0);
@@ -495,7 +497,7 @@ static void put_random_segment(uint64_t *state, uint32_t index)
     put_random_segment_of(state, &(struct run_id){.b = {3}}, index);
 }
 
-static void a_talkative_job_does_not_push_out_what_a_rare_one_said(void **state)
+static void verbose_job_does_not_evict_output_of_quiet_job(void **state)
 {
     (void)state;
     struct support_rows rows;
@@ -509,23 +511,23 @@ static void a_talkative_job_does_not_push_out_what_a_rare_one_said(void **state)
     put_random_segment_of(&random, &result.run, 0);
     for (uint32_t index = 0; index < 256; index++) { // 4 MiB
         struct ledger_occurrence due = support_due("talks", SUPPORT_WALL_MS + 1 + index);
-        struct ledger_result talked = support_result(&due, LEDGER_OK);
-        support_store_result(fixture, &talked);
-        put_random_segment_of(&random, &talked.run, 0);
+        struct ledger_result verbose = support_result(&due, LEDGER_OK);
+        support_store_result(fixture, &verbose);
+        put_random_segment_of(&random, &verbose.run, 0);
     }
     support_store_settle(fixture);
     struct effect_query query = {.query = 1, .kind = EFFECT_QUERY_SEGMENTS, .run = result.run};
-    support_store_ask(fixture, &query, &rows);
+    support_store_query(fixture, &query, &rows);
     support_rows_deinit(&rows);
-    put_random_segment(&random, 0); // what came before it was swept up by now
+    put_random_segment(&random, 0); // once this write is committed, the earlier sweep has finished
     support_store_settle(fixture);
-    support_store_ask(fixture, &query, &rows);
+    support_store_query(fixture, &query, &rows);
     assert_int_equal(rows.count, 1);
     assert_true(store_dropped(fixture->store) > 100);
     support_rows_deinit(&rows);
 }
 
-static void the_oldest_output_makes_room_when_the_database_grows_too_large(void **state)
+static void oldest_output_is_deleted_at_the_size_limit(void **state)
 {
     (void)state;
     struct support_rows rows;
@@ -538,11 +540,12 @@ static void the_oldest_output_makes_room_when_the_database_grows_too_large(void 
         put_random_segment(&random, index);
     support_store_settle(fixture);
     struct effect_query query = {.query = 1, .kind = EFFECT_QUERY_SEGMENTS, .run = {.b = {3}}};
-    support_store_ask(fixture, &query, &rows);
+    support_store_query(fixture, &query, &rows);
     support_rows_deinit(&rows);
     put_random_segment(&random, 256);
     support_store_settle(fixture);
-    support_store_ask(fixture, &query, &rows); // of the settled ones all but the last were swept up
+    // All committed segments but the last have been through a sweep
+    support_store_query(fixture, &query, &rows);
     assert_true(rows.count > 20 && rows.count < 80);
     assert_int_equal(rows.rows[rows.count - 1].is.segment.index, 256);
     assert_int_equal(store_dropped(fixture->store) + rows.count, 257);
@@ -553,20 +556,20 @@ static void the_oldest_output_makes_room_when_the_database_grows_too_large(void 
     support_store_open(fixture);
 }
 
-static void a_query_sees_every_write_handed_over_before_it(void **state)
+static void query_sees_all_earlier_writes(void **state)
 {
     (void)state;
     for (uint64_t round = 1; round <= 20; round++) {
         struct support_rows rows;
-        put_story("main/a", round, "line");
+        put_log_entry("main/a", round, "line");
         struct effect_query query = {.query = round, .kind = EFFECT_QUERY_STORY, .job = "main/a"};
-        support_store_ask(fixture, &query, &rows);
+        support_store_query(fixture, &query, &rows);
         assert_int_equal(rows.count, round);
         support_rows_deinit(&rows);
     }
 }
 
-static void an_answer_larger_than_the_queue_arrives_whole(void **state)
+static void result_larger_than_the_queue_is_complete(void **state)
 {
     (void)state;
     struct support_rows rows;
@@ -574,14 +577,14 @@ static void an_answer_larger_than_the_queue_arrives_whole(void **state)
     for (uint32_t index = 0; index < 300; index++)
         put_segment(&run, index % 20 + index / 20 * 20, LIMIT_LOG_SEGMENT_SIZE_MAX);
     struct effect_query query = {.query = 1, .kind = EFFECT_QUERY_SEGMENTS, .run = run};
-    support_store_ask(fixture, &query, &rows);
+    support_store_query(fixture, &query, &rows);
     assert_int_equal(rows.count, 300);
     for (uint32_t index = 0; index < 300; index++)
         assert_int_equal(rows.rows[index].is.segment.index, index);
     support_rows_deinit(&rows);
 }
 
-static void closing_amid_an_answer_nobody_takes_does_not_hang(void **state)
+static void close_with_unread_rows_does_not_hang(void **state)
 {
     (void)state;
     struct run_id run = {.b = {4}};
@@ -592,7 +595,7 @@ static void closing_amid_an_answer_nobody_takes_does_not_hang(void **state)
     support_store_close(fixture);
 }
 
-static void closing_settles_what_was_handed_over(void **state)
+static void close_commits_pending_writes(void **state)
 {
     (void)state;
     struct support_rows rows;
@@ -604,7 +607,7 @@ static void closing_settles_what_was_handed_over(void **state)
     assert_int_equal(store_unsettled_bytes(fixture->store), 0);
 }
 
-static void the_same_record_twice_is_kept_once(void **state)
+static void duplicate_record_is_stored_once(void **state)
 {
     (void)state;
     struct support_rows rows;
@@ -628,7 +631,7 @@ static void a_write_and_its_sequels_are_one_transaction(void **state)
         struct effect_write write = {.kind = EFFECT_WRITE_META,
                                      .key = "k",
                                      .value = bytes_of(large, sizeof large),
-                                     .is_sequel = i > 0 && i < 4};
+                                     .joins_previous = i > 0 && i < 4};
         support_store_write(fixture, &write);
     }
     while (!fixture->settled)
@@ -642,28 +645,28 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(records_are_loaded_authority_first_and_in_order),
         TEST(authority_entries_come_by_number),
-        TEST(a_meta_value_is_replaced_and_an_empty_one_forgotten),
-        TEST(only_cursors_that_no_other_covers_are_loaded),
+        TEST(meta_value_is_replaced_and_empty_value_deletes_it),
+        TEST(superseded_cursors_are_not_loaded),
         TEST(old_claims_are_loaded_only_without_their_result),
-        TEST(what_was_done_last_is_loaded_though_all_clocks_were_wrong),
-        TEST(runs_come_whole_from_the_newest_back),
-        TEST(failed_runs_leave_out_what_a_rerun_made_good),
-        TEST(a_run_is_found_by_the_beginning_of_its_id),
-        TEST(due_times_are_asked_by_window),
-        TEST(what_an_order_caused_is_found_by_the_order_and_in_one_piece),
-        TEST(segments_come_by_index_however_they_arrived),
-        TEST(the_story_of_a_job_includes_lines_of_no_job),
-        TEST(what_was_written_for_times_that_never_were_is_undone),
+        TEST(newest_items_are_loaded_despite_wrong_clocks),
+        TEST(runs_query_returns_complete_runs_newest_first),
+        TEST(failed_query_excludes_successful_retries),
+        TEST(run_is_found_by_id_prefix),
+        TEST(due_times_are_queried_by_range),
+        TEST(manual_run_is_found_by_cause_with_all_items),
+        TEST(segments_are_returned_in_index_order),
+        TEST(job_event_log_includes_node_entries),
+        TEST(undo_removes_items_due_in_the_future),
         TEST(retention_drops_old_ended_runs_with_their_output),
-        TEST(a_long_history_is_dropped_in_parts),
-        TEST(a_missed_week_goes_when_all_of_it_is_old),
-        TEST(a_talkative_job_does_not_push_out_what_a_rare_one_said),
-        TEST(the_oldest_output_makes_room_when_the_database_grows_too_large),
-        TEST(a_query_sees_every_write_handed_over_before_it),
-        TEST(an_answer_larger_than_the_queue_arrives_whole),
-        TEST(closing_amid_an_answer_nobody_takes_does_not_hang),
-        TEST(closing_settles_what_was_handed_over),
-        TEST(the_same_record_twice_is_kept_once),
+        TEST(long_history_is_pruned_in_batches),
+        TEST(skip_range_is_pruned_only_when_entirely_old),
+        TEST(verbose_job_does_not_evict_output_of_quiet_job),
+        TEST(oldest_output_is_deleted_at_the_size_limit),
+        TEST(query_sees_all_earlier_writes),
+        TEST(result_larger_than_the_queue_is_complete),
+        TEST(close_with_unread_rows_does_not_hang),
+        TEST(close_commits_pending_writes),
+        TEST(duplicate_record_is_stored_once),
         TEST(a_write_and_its_sequels_are_one_transaction),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -14,7 +14,7 @@
 
 #include "tests/unit/support_store.h"
 
-// Every test has a disk of its own: a tmpfs of a few mebibytes, seen by this process alone.
+// Tests of the store on a full disk. Each test mounts a small tmpfs in a private mount namespace.
 static bool has_disks;
 static struct support_store fixture;
 static char filler[SUPPORT_DIR_ROOM + 16];
@@ -63,7 +63,7 @@ static int tear_down(void **state)
 static void need_disk(void)
 {
     if (!has_disks) {
-        print_message("no right to mount a small disk here\n");
+        print_message("no permission to mount a tmpfs\n");
         skip();
     }
 }
@@ -78,8 +78,8 @@ static void fill_disk(void)
     close(file);
 }
 
-// All but so much of it.
-static void leave_room(size_t size_bytes)
+// Fills the disk except for `size_bytes`.
+static void fill_disk_except(size_t size_bytes)
 {
     struct stat status;
     fill_disk();
@@ -101,7 +101,7 @@ static void wait_for(enum event_storage storage)
         support_store_wait(&fixture, &event);
 }
 
-// A stretch of output that does not compress.
+// Writes a segment of incompressible output.
 static void put_output(uint32_t index, enum effect_write_class class)
 {
     static char data[LIMIT_LOG_SEGMENT_SIZE_MAX];
@@ -136,8 +136,7 @@ static void put_pause(uint64_t stamp)
     support_store_sign(&fixture, 2, ENVELOPE_PAUSE, &body);
 }
 
-// The store's thread writes its ballast before it says what is stored; until then the room is not ours to
-// take.
+// Opens the store and waits for the startup query, by which time the reserve file has been written.
 static void open_store(void)
 {
     struct support_rows rows;
@@ -165,7 +164,7 @@ static void fill_store(void)
     write_until_full();
 }
 
-static void a_full_disk_is_said_and_output_refused(void **state)
+static void full_disk_is_reported_and_output_refused(void **state)
 {
     (void)state;
     need_disk();
@@ -174,7 +173,7 @@ static void a_full_disk_is_said_and_output_refused(void **state)
     assert_false(has_ballast());
 }
 
-static void pauses_get_the_room_of_the_ballast(void **state)
+static void pauses_use_the_reserve_space(void **state)
 {
     (void)state;
     struct support_rows rows;
@@ -187,12 +186,13 @@ static void pauses_get_the_room_of_the_ballast(void **state)
     support_store_open(&fixture);
     support_store_gather(&fixture, 0, &rows);
     assert_int_equal(support_rows_count(&rows, EVENT_ROW_RECORD), 50);
-    assert_int_equal(fixture.storage, EVENT_STORAGE_FULL); // said again after a restart
+    assert_int_equal(fixture.storage, EVENT_STORAGE_FULL); // reported again after a restart
     support_rows_deinit(&rows);
 }
 
-// Each is a commit of its own and takes more of the log than of the file: that must not eat up the room.
-static void pauses_that_come_one_by_one_get_it_too(void **state)
+// Each pause is a separate commit, which uses more WAL than database space. The WAL must not exhaust the
+// reserve.
+static void separate_commits_fit_in_the_reserve_space(void **state)
 {
     (void)state;
     struct support_rows rows;
@@ -207,13 +207,13 @@ static void pauses_that_come_one_by_one_get_it_too(void **state)
     support_rows_deinit(&rows);
 }
 
-// Much was written when the last of the room went: the file is behind its log as far as it may be.
-static void a_long_log_does_not_keep_the_ballast_from_pauses(void **state)
+// The disk fills up while the WAL is at its longest.
+static void long_wal_does_not_exhaust_the_reserve_space(void **state)
 {
     (void)state;
     need_disk();
     open_store();
-    leave_room(900 * 1024);
+    fill_disk_except(900 * 1024);
     write_until_full();
     for (uint64_t stamp = 0; stamp < 200; stamp++) {
         put_pause(stamp);
@@ -221,7 +221,7 @@ static void a_long_log_does_not_keep_the_ballast_from_pauses(void **state)
     }
 }
 
-static void room_that_returns_is_noticed(void **state)
+static void freed_space_is_detected(void **state)
 {
     (void)state;
     need_disk();
@@ -235,8 +235,8 @@ static void room_that_returns_is_noticed(void **state)
     assert_int_equal(fixture.refused, refused);
 }
 
-// Nothing is left to give up, and still the node has to count its generation before it says a word.
-static void a_full_disk_without_ballast_can_be_started_from(void **state)
+// The reserve file is already gone, but the node must still increment its generation to start.
+static void store_starts_on_full_disk_without_reserve(void **state)
 {
     (void)state;
     uint64_t before = 0, after = 0;
@@ -248,7 +248,7 @@ static void a_full_disk_without_ballast_can_be_started_from(void **state)
     fill_disk();
     assert_false(has_ballast());
     support_store_close(&fixture);
-    fill_disk(); // what the log had
+    fill_disk(); // also fill the space that the WAL freed
     assert_int_equal(store_open(fixture.path, &fixture.options, &fixture.store), 0);
     assert_int_equal(store_next_generation(fixture.store, 0, &after), 0);
     assert_true(after > before);
@@ -261,18 +261,18 @@ static void a_full_disk_without_ballast_can_be_started_from(void **state)
     wait_for(EVENT_STORAGE_OK);
 }
 
-static void what_must_be_written_waits_for_room(void **state)
+static void mandatory_writes_wait_for_space(void **state)
 {
     (void)state;
     need_disk();
     fill_store();
     uint64_t refused = fixture.refused;
-    for (uint32_t index = 0; index < 150; index++) // more than the ballast holds
+    for (uint32_t index = 0; index < 150; index++) // more than the reserve file can hold
         put_output(10000 + index, EFFECT_WRITE_MUST);
-    put_output(20000, EFFECT_WRITE_MAY); // told after those before it
+    put_output(20000, EFFECT_WRITE_MAY); // its refusal is reported after the earlier writes
     struct support_rows rows;
     struct effect_query query = {.query = 1, .kind = EFFECT_QUERY_STORY, .job = ""};
-    support_store_ask(&fixture, &query, &rows); // all of that was tried
+    support_store_query(&fixture, &query, &rows); // the reply means that all those writes were attempted
     support_rows_deinit(&rows);
     assert_true(fixture.settled < fixture.ticket - 1);
     assert_int_equal(fixture.refused, refused);
@@ -286,7 +286,7 @@ static void what_must_be_written_waits_for_room(void **state)
     assert_int_equal(store_unsettled_bytes(fixture.store), 0);
 }
 
-static void forgetting_history_works_on_a_full_disk(void **state)
+static void pruning_works_on_a_full_disk(void **state)
 {
     (void)state;
     need_disk();
@@ -312,15 +312,15 @@ static void forgetting_history_works_on_a_full_disk(void **state)
     support_store_settle(&fixture);
     struct effect_query query = {.query = 1, .kind = EFFECT_QUERY_RUNS, .job = "main/a", .limit = 1000};
     size_t count = 400;
-    for (int round = 0; round < 1000 && count != 20; round++) { // by and by
-        support_store_ask(&fixture, &query, &rows);
+    for (int round = 0; round < 1000 && count != 20; round++) { // pruning is incremental
+        support_store_query(&fixture, &query, &rows);
         count = rows.count;
         support_rows_deinit(&rows);
     }
     assert_int_equal(count, 20);
 }
 
-static void a_disk_that_is_full_at_the_start_is_said(void **state)
+static void full_disk_is_reported_at_startup(void **state)
 {
     (void)state;
     struct support_rows rows;
@@ -344,15 +344,15 @@ int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
     const struct CMUnitTest tests[] = {
-        TEST(a_full_disk_is_said_and_output_refused),
-        TEST(pauses_get_the_room_of_the_ballast),
-        TEST(pauses_that_come_one_by_one_get_it_too),
-        TEST(a_long_log_does_not_keep_the_ballast_from_pauses),
-        TEST(room_that_returns_is_noticed),
-        TEST(a_full_disk_without_ballast_can_be_started_from),
-        TEST(what_must_be_written_waits_for_room),
-        TEST(forgetting_history_works_on_a_full_disk),
-        TEST(a_disk_that_is_full_at_the_start_is_said),
+        TEST(full_disk_is_reported_and_output_refused),
+        TEST(pauses_use_the_reserve_space),
+        TEST(separate_commits_fit_in_the_reserve_space),
+        TEST(long_wal_does_not_exhaust_the_reserve_space),
+        TEST(freed_space_is_detected),
+        TEST(store_starts_on_full_disk_without_reserve),
+        TEST(mandatory_writes_wait_for_space),
+        TEST(pruning_works_on_a_full_disk),
+        TEST(full_disk_is_reported_at_startup),
     };
     has_disks = make_mount_space();
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -18,7 +18,7 @@ static struct support_store *const fixture = &support_store_fixture;
 static void put_record(uint64_t stamp)
 {
     struct buffer body = {0};
-    buffer_add_u64(&body, stamp); // the store does not read it
+    buffer_add_u64(&body, stamp); // the store does not parse the body
     support_store_sign(fixture, 2, ENVELOPE_PAUSE, &body);
 }
 
@@ -33,7 +33,7 @@ static void expect_refusal(int expected, const char *hint)
     assert_null(strchr(text, '\n'));
 }
 
-static void scribble(off_t offset, size_t size)
+static void corrupt_file(off_t offset, size_t size)
 {
     int file = open(fixture->path, O_WRONLY);
     char *noise = base_alloc(size, 1);
@@ -43,7 +43,7 @@ static void scribble(off_t offset, size_t size)
     close(file);
 }
 
-static void the_generation_rises_with_every_start(void **state)
+static void generation_increases_on_every_start(void **state)
 {
     (void)state;
     support_store_close(fixture);
@@ -52,14 +52,14 @@ static void the_generation_rises_with_every_start(void **state)
         struct buffer value = {0};
         assert_int_equal(store_open(fixture->path, &fixture->options, &fixture->store), 0);
         assert_int_equal(store_next_generation(fixture->store, 0, &generation), 0);
-        assert_int_equal(generation >> MEMBER_GENERATION_CHANCE_BITS, expected);
+        assert_int_equal(generation >> MEMBER_GENERATION_RANDOM_BITS, expected);
         assert_int_equal(store_find_meta(fixture->store, "nothing", &value), STORE_NOT_FOUND);
         support_store_close(fixture);
     }
 }
 
-// The database may be moved away, and the file beside it be torn: the other still knows.
-static void the_generation_survives_the_loss_of_either_place(void **state)
+// The generation survives deleting the database or truncating the generation file.
+static void generation_survives_loss_of_either_file(void **state)
 {
     (void)state;
     char path[SUPPORT_DIR_ROOM + 16];
@@ -69,7 +69,7 @@ static void the_generation_survives_the_loss_of_either_place(void **state)
     for (uint64_t expected = 1; expected < 7; expected++) {
         assert_int_equal(store_open(fixture->path, &fixture->options, &fixture->store), 0);
         assert_int_equal(store_next_generation(fixture->store, 0, &generation), 0);
-        assert_int_equal(generation >> MEMBER_GENERATION_CHANCE_BITS, expected);
+        assert_int_equal(generation >> MEMBER_GENERATION_RANDOM_BITS, expected);
         support_store_close(fixture);
         if (expected % 3 == 0)
             assert_int_equal(unlink(fixture->path), 0);
@@ -84,9 +84,9 @@ static void a_damaged_file_is_refused_with_advice(void **state)
     for (uint64_t i = 0; i < 200; i++)
         put_record(i);
     support_store_close(fixture);
-    scribble(4096, 20000); // pages of data
+    corrupt_file(4096, 20000); // corrupt data pages
     expect_refusal(STORE_CORRUPT, "move it away");
-    scribble(0, 100); // the header
+    corrupt_file(0, 100); // corrupt the header
     expect_refusal(STORE_CORRUPT, "move it away");
 }
 
@@ -153,7 +153,7 @@ static void two_processes_do_not_share_a_store(void **state)
     assert_int_equal(store_open(fixture->path, &fixture->options, &second), STORE_BUSY);
 }
 
-static void the_index_of_the_log_is_no_file(void **state)
+static void wal_index_creates_no_shm_file(void **state)
 {
     (void)state;
     char path[SUPPORT_DIR_ROOM + 32];
@@ -163,14 +163,14 @@ static void the_index_of_the_log_is_no_file(void **state)
     assert_int_equal(access(path, F_OK), -1);
 }
 
-static void a_store_below_no_directory_is_an_error(void **state)
+static void missing_directory_is_an_error(void **state)
 {
     (void)state;
     struct store *store = NULL;
     assert_int_equal(store_open("/nonexistent/katydid.db", &fixture->options, &store), STORE_FAILED);
 }
 
-static void put_what_can_wait(const char *key)
+static void put_deferrable(const char *key)
 {
     struct effect_write write = {
         .kind = EFFECT_WRITE_META, .key = key, .value = bytes_of_text("here"), .can_wait = true};
@@ -178,30 +178,30 @@ static void put_what_can_wait(const char *key)
     store_flush(fixture->store);
 }
 
-static void what_can_wait_is_written_with_what_cannot_or_at_the_end(void **state)
+static void deferred_write_commits_with_urgent_write_or_on_close(void **state)
 {
     (void)state;
     struct support_rows rows;
     struct event event;
     uint64_t begun_ms = clock_now_ms();
-    put_what_can_wait("member/a");
-    poll(NULL, 0, 100); // time enough to write it, if that were done
+    put_deferrable("member/a");
+    poll(NULL, 0, 100); // long enough to commit the write if it were not deferred
     put_record(1);
     bool is_in_time = clock_now_ms() < begun_ms + STORE_GATHER_MS;
     while (!fixture->settled)
         support_store_wait(fixture, &event);
     assert_true(fixture->settled == 2 || !is_in_time);
-    put_what_can_wait("member/b");
+    put_deferrable("member/b");
     support_store_reload(fixture, &rows);
     assert_int_equal(support_rows_count(&rows, EVENT_ROW_META), 2);
     support_rows_deinit(&rows);
 }
 
-static void what_can_wait_does_not_wait_for_ever(void **state)
+static void deferred_write_commits_after_timeout(void **state)
 {
     (void)state;
     struct event event;
-    put_what_can_wait("member/a");
+    put_deferrable("member/a");
     poll(NULL, 0, STORE_GATHER_MS + 1);
     while (!fixture->settled)
         support_store_wait(fixture, &event);
@@ -214,13 +214,13 @@ int main(void)
         TEST(a_damaged_file_is_refused_with_advice),
         TEST(a_database_of_another_version_is_refused),
         TEST(two_processes_do_not_share_a_store),
-        TEST(the_index_of_the_log_is_no_file),
+        TEST(wal_index_creates_no_shm_file),
         TEST(a_record_is_stored_once_and_stays_until_it_is_dropped),
-        TEST(a_store_below_no_directory_is_an_error),
-        TEST(the_generation_rises_with_every_start),
-        TEST(the_generation_survives_the_loss_of_either_place),
-        TEST(what_can_wait_is_written_with_what_cannot_or_at_the_end),
-        TEST(what_can_wait_does_not_wait_for_ever),
+        TEST(missing_directory_is_an_error),
+        TEST(generation_increases_on_every_start),
+        TEST(generation_survives_loss_of_either_file),
+        TEST(deferred_write_commits_with_urgent_write_or_on_close),
+        TEST(deferred_write_commits_after_timeout),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

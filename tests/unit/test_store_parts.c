@@ -1,4 +1,4 @@
-// test_store_parts.c - a due time with parts is one due time, for limits and for what is kept.
+// test_store_parts.c - a fan-out run and its tasks count as one due time, for query limits and pruning.
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -12,14 +12,15 @@
 
 static struct support_store *const fixture = &support_store_fixture;
 
-// Of job p: an order, and a minute later each of these targets; the first is the whole's.
-static void order_parts(uint8_t number, const struct node_id *targets, size_t count)
+// Writes the results of a manual run of job "p", one per target, a minute apart. A zero target is the fan-out
+// run itself.
+static void put_tasks(uint8_t number, const struct node_id *targets, size_t count)
 {
-    struct ledger_occurrence order = support_due("p", 0);
-    order.cause = (struct hash){.b = {number}};
+    struct ledger_occurrence request = support_due("p", 0);
+    request.cause = (struct hash){.b = {number}};
     for (size_t i = 0; i < count; i++) {
-        order.target = targets[i];
-        struct ledger_result result = support_result(&order, LEDGER_OK);
+        request.target = targets[i];
+        struct ledger_result result = support_result(&request, LEDGER_OK);
         result.started_ms = result.ended_ms = SUPPORT_WALL_MS + (10 * number + (int64_t)i) * MINUTE_MS;
         support_store_result(fixture, &result);
     }
@@ -30,36 +31,36 @@ static size_t count_newest(uint32_t limit)
     struct support_rows rows;
     const struct effect_query query = {
         .query = 1, .kind = EFFECT_QUERY_RUNS, .job = "main/p", .limit = limit};
-    support_store_ask(fixture, &query, &rows);
+    support_store_query(fixture, &query, &rows);
     size_t count = rows.count;
     support_rows_deinit(&rows);
     return count;
 }
 
-static void the_parts_of_a_due_time_count_as_one(void **state)
+static void tasks_of_a_run_count_as_one_due_time(void **state)
 {
     (void)state;
     const struct node_id rolled[] = {{{0}}, {{1}}, {{2}}, {{3}}},
                          shards[] = {{{0}},
                                      parts_target((struct parts_place){1, 2}),
                                      parts_target((struct parts_place){2, 2})};
-    order_parts(1, shards, 3);
-    order_parts(2, rolled, 4);
-    order_parts(3, shards, 3);
+    put_tasks(1, shards, 3);
+    put_tasks(2, rolled, 4);
+    put_tasks(3, shards, 3);
     assert_int_equal(count_newest(1), 3);
     assert_int_equal(count_newest(2), 7);
     support_store_write(fixture,
                         &(struct effect_write){.kind = EFFECT_WRITE_RETAIN, .job = "main/p", .keep_runs = 2});
     support_store_settle(fixture);
     assert_int_equal(count_newest(100), 7);
-    order_parts(4, rolled + 1, 3); // on each node, without a whole
+    put_tasks(4, rolled + 1, 3); // one run per node, without a fan-out run
     assert_int_equal(count_newest(2), 2);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(the_parts_of_a_due_time_count_as_one, support_store_set_up,
+        cmocka_unit_test_setup_teardown(tasks_of_a_run_count_as_one_due_time, support_store_set_up,
                                         support_store_tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

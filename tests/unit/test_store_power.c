@@ -22,7 +22,7 @@ static int set_up(void **state)
     support_store_init(&fixture);
     support_dir_make(replayed);
     fixture.options.vfs = SUPPORT_VFS_NAME;
-    fixture.options.checkpoint_pages = 24; // a few of them on the tape
+    fixture.options.checkpoint_pages = 24; // small, so that the recording includes several checkpoints
     return 0;
 }
 
@@ -35,7 +35,7 @@ static int tear_down(void **state)
     return 0;
 }
 
-// Write number n puts meta key "n" and, every third time, a claim due at n.
+// Submits write `number`: a claim due at that time for every third number, otherwise a meta key of that name.
 static void put(uint64_t number)
 {
     char key[24];
@@ -50,7 +50,8 @@ static void put(uint64_t number)
     support_store_write(&fixture, &write);
 }
 
-// One to four writes at a time, so that transactions hold several.
+// Records the I/O of WRITE_COUNT writes, submitted one to four at a time so that transactions contain
+// several.
 static void record(void)
 {
     uint64_t number = 0;
@@ -65,10 +66,10 @@ static void record(void)
     support_store_close(&fixture);
 }
 
-static sqlite3_int64 number_of(sqlite3 *connection, const char *question)
+static sqlite3_int64 number_of(sqlite3 *connection, const char *sql)
 {
     sqlite3_stmt *statement;
-    if (sqlite3_prepare_v2(connection, question, -1, &statement, NULL) != SQLITE_OK)
+    if (sqlite3_prepare_v2(connection, sql, -1, &statement, NULL) != SQLITE_OK)
         return -1;
     sqlite3_int64 number = sqlite3_step(statement) == SQLITE_ROW ? sqlite3_column_int64(statement, 0) : -1;
     sqlite3_finalize(statement);
@@ -88,50 +89,51 @@ static bool is_sound(sqlite3 *connection)
 
 static const char everything[] = "(SELECT CAST(key AS INTEGER) n FROM meta UNION SELECT last FROM item)";
 
-// What was acknowledged is there, and what is there has no gap: writes reach the disk in their order.
-static bool holds(uint64_t acknowledged)
+// Returns true if the replayed database contains all acknowledged writes, and its writes have no gaps.
+static bool is_consistent(uint64_t acknowledged)
 {
-    char path[SUPPORT_DIR_ROOM + 16], question[256];
+    char path[SUPPORT_DIR_ROOM + 16], sql[256];
     sqlite3 *connection;
     snprintf(path, sizeof path, "%s/katydid.db", replayed);
     int result = sqlite3_open_v2(path, &connection, SQLITE_OPEN_READWRITE, NULL);
     if (result != SQLITE_OK) {
         sqlite3_close(connection);
-        return acknowledged == 0; // the name of the file was not durable yet
+        return acknowledged == 0; // the file's directory entry was not yet durable
     }
     sqlite3_exec(connection, "PRAGMA synchronous = OFF; PRAGMA locking_mode = EXCLUSIVE", NULL, NULL, NULL);
     bool is_empty = number_of(connection, "SELECT COUNT(*) FROM sqlite_schema WHERE name = 'meta'") == 0;
     bool ok = is_sound(connection) && (!is_empty || acknowledged == 0);
     if (ok && !is_empty) {
-        snprintf(question, sizeof question, "SELECT COALESCE(MAX(n), 0) FROM %s", everything);
-        sqlite3_int64 newest = number_of(connection, question);
-        snprintf(question, sizeof question, "SELECT COUNT(*) FROM %s", everything);
-        ok = newest >= (sqlite3_int64)acknowledged && number_of(connection, question) == newest;
+        snprintf(sql, sizeof sql, "SELECT COALESCE(MAX(n), 0) FROM %s", everything);
+        sqlite3_int64 newest = number_of(connection, sql);
+        snprintf(sql, sizeof sql, "SELECT COUNT(*) FROM %s", everything);
+        ok = newest >= (sqlite3_int64)acknowledged && number_of(connection, sql) == newest;
     }
     sqlite3_close(connection);
     return ok;
 }
 
-// Stops at the first when the disk lies: there, one is enough.
+// Replays a power failure at every point and counts the cases that lose data. With `sync_lies`, stops at the
+// first.
 static size_t count_losses(void)
 {
     size_t losses = 0;
     for (size_t count = 0; count <= support_vfs_count(); count++) {
         for (enum support_vfs_loss loss = 0; loss < SUPPORT_VFS_LOSS_COUNT; loss++) {
             uint64_t acknowledged = support_vfs_replay(count, loss, count, replayed);
-            if (holds(acknowledged))
+            if (is_consistent(acknowledged))
                 continue;
             losses++;
             if (support_vfs_faults.sync_lies)
                 return losses;
-            print_error("cut after %zu, loss %d: ticket %llu\n", count, (int)loss,
-                        (unsigned long long)acknowledged);
+            print_error("power failure after operation %zu, loss mode %d: lost ticket %llu\n", count,
+                        (int)loss, (unsigned long long)acknowledged);
         }
     }
     return losses;
 }
 
-static void nothing_acknowledged_is_lost_wherever_power_goes(void **state)
+static void acknowledged_writes_survive_any_power_failure(void **state)
 {
     (void)state;
     record();
@@ -139,7 +141,7 @@ static void nothing_acknowledged_is_lost_wherever_power_goes(void **state)
     assert_int_equal(count_losses(), 0);
 }
 
-static void a_disk_that_lies_about_syncs_is_found_out(void **state)
+static void replay_detects_ignored_syncs(void **state)
 {
     (void)state;
     record();
@@ -148,7 +150,7 @@ static void a_disk_that_lies_about_syncs_is_found_out(void **state)
     support_vfs_faults.sync_lies = false;
 }
 
-static void a_store_opens_again_after_a_cut(void **state)
+static void store_opens_after_power_failure(void **state)
 {
     (void)state;
     struct support_rows rows;
@@ -172,8 +174,8 @@ static void expect_failed(void)
     assert_int_equal(fixture.settled, settled);
 }
 
-// Asks something, so that everything handed over before has been dealt with.
-static void go_round(void)
+// Waits until all earlier writes have been processed, by running a query.
+static void wait_for_writes(void)
 {
     struct support_rows rows;
     struct effect_query query = {.query = 99, .kind = EFFECT_QUERY_STORY, .job = ""};
@@ -191,9 +193,9 @@ static void after_a_failed_sync_nothing_is_acknowledged(void **state)
     support_vfs_faults.sync_fails = "";
     put(2);
     expect_failed();
-    support_vfs_faults.sync_fails = NULL; // the kernel calls the lost pages clean: a second try would lie
+    support_vfs_faults.sync_fails = NULL; // a retry would now succeed although the pages were lost
     put(4);
-    go_round();
+    wait_for_writes();
     assert_int_equal(fixture.settled, 1);
     assert_int_equal(fixture.refused, 0);
     assert_int_equal(store_unsettled_bytes(fixture.store), 0);
@@ -211,8 +213,8 @@ static void after_a_failed_write_nothing_is_acknowledged(void **state)
     support_vfs_faults.write_fails = false;
 }
 
-// The writes are in the log, which syncs; the database file, to which they are copied back, does not.
-static void a_checkpoint_that_cannot_sync_is_not_swallowed(void **state)
+// Syncing the WAL succeeds, but syncing the database file during the checkpoint fails.
+static void checkpoint_sync_failure_is_reported(void **state)
 {
     (void)state;
     fixture.options.checkpoint_pages = 1000000;
@@ -225,15 +227,15 @@ static void a_checkpoint_that_cannot_sync_is_not_swallowed(void **state)
     support_store_open(&fixture);
     put(31);
     support_store_settle(&fixture);
-    go_round();
+    wait_for_writes();
     support_vfs_faults.sync_fails = "katydid.db";
-    put(32); // is in the log, durable
+    put(32); // this write is durable in the WAL
     struct event event;
     while (fixture.storage != EVENT_STORAGE_FAILED)
         support_store_wait(&fixture, &event);
     support_vfs_faults.sync_fails = NULL;
     put(33);
-    go_round();
+    wait_for_writes();
     assert_int_equal(fixture.settled, 32);
 }
 
@@ -241,12 +243,12 @@ int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
     const struct CMUnitTest tests[] = {
-        TEST(nothing_acknowledged_is_lost_wherever_power_goes),
-        TEST(a_disk_that_lies_about_syncs_is_found_out),
-        TEST(a_store_opens_again_after_a_cut),
+        TEST(acknowledged_writes_survive_any_power_failure),
+        TEST(replay_detects_ignored_syncs),
+        TEST(store_opens_after_power_failure),
         TEST(after_a_failed_sync_nothing_is_acknowledged),
         TEST(after_a_failed_write_nothing_is_acknowledged),
-        TEST(a_checkpoint_that_cannot_sync_is_not_swallowed),
+        TEST(checkpoint_sync_failure_is_reported),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,4 +1,4 @@
-// test_store_ranges.c - the store over blocks of claims and ranges of results: many due times in one item.
+// test_store_ranges.c - tests of claim blocks and result ranges, where one item covers many due times.
 #include <setjmp.h>
 #include <stdarg.h>
 #include <string.h>
@@ -53,7 +53,7 @@ static void a_block_of_claims_is_open_until_every_due_time_has_a_result(void **s
     support_rows_deinit(&rows);
 }
 
-static void a_stretch_brings_the_single_items_it_covers(void **state)
+static void range_is_returned_with_the_items_it_covers(void **state)
 {
     (void)state;
     struct support_rows rows;
@@ -62,13 +62,13 @@ static void a_stretch_brings_the_single_items_it_covers(void **state)
     put_block_result(SUPPORT_WALL_MS + 4000, 1);
     put_block_result(SUPPORT_WALL_MS + 5000, 5);
     struct effect_query query = {.query = 1, .kind = EFFECT_QUERY_RUNS, .job = "main/block", .limit = 1};
-    support_store_ask(fixture, &query, &rows);
+    support_store_query(fixture, &query, &rows);
     assert_int_equal(rows.count, 4);
     assert_false(rows.more);
     support_rows_deinit(&rows);
 }
 
-// The run of the index-th second of a block, of which only the first has a row.
+// Returns the run id of due time `index` of a block. Only the first run of a block is indexed.
 static struct run_id run_in_block(uint32_t index, const struct node_id *executor)
 {
     const struct ledger_occurrence occurrence = {.job = "main/block",
@@ -79,14 +79,14 @@ static struct run_id run_in_block(uint32_t index, const struct node_id *executor
     return run_id_of(&id, executor, 1, 1);
 }
 
-static void a_run_within_a_block_is_found_by_the_beginning_of_its_id(void **state)
+static void run_within_a_block_is_found_by_id_prefix(void **state)
 {
     (void)state;
     struct support_rows rows;
-    const struct node_id executor = {.b = {1}}; // of claims; results say it by their signer
+    const struct node_id executor = {.b = {1}}; // executor of the claims; for results it is the signer
     put_block(SUPPORT_WALL_MS, 10);
     put_block_result(SUPPORT_WALL_MS, 6);
-    support_store_ask(
+    support_store_query(
         fixture,
         &(struct effect_query){.query = 1, .kind = EFFECT_QUERY_DUE, .job = "main/block", .limit = 50},
         &rows);
@@ -97,8 +97,9 @@ static void a_run_within_a_block_is_found_by_the_beginning_of_its_id(void **stat
         struct effect_query query = {.query = 1, .kind = EFFECT_QUERY_RUN, .job = "", .limit = 5};
         hex_encode(run.b, sizeof run.b, query.run_prefix);
         query.run_prefix[9] = '\0';
-        support_store_ask(fixture, &query, &rows);
-        assert_int_equal(rows.count, i < 6 ? 2 : 1); // the block, and the range where it covers that second
+        support_store_query(fixture, &query, &rows);
+        // The block, plus the result range if it covers that second
+        assert_int_equal(rows.count, i < 6 ? 2 : 1);
         support_rows_deinit(&rows);
     }
 }
@@ -113,14 +114,15 @@ static void a_claim_is_settled_by_a_range_that_covers_it(void **state)
     put_block(SUPPORT_WALL_MS + 24 * 60 * MINUTE_MS, 1);
     support_store_crowd(fixture, SUPPORT_WALL_MS + 24 * 60 * MINUTE_MS);
     support_store_reload(fixture, &rows);
-    assert_int_equal(support_rows_count(&rows, EVENT_ROW_CLAIM), 1 + 2); // and those of the seconds 0 and 3
+    // The recent claim, plus the open claims of seconds 0 and 3
+    assert_int_equal(support_rows_count(&rows, EVENT_ROW_CLAIM), 1 + 2);
     support_rows_deinit(&rows);
 }
 
 static size_t count_rows(const struct effect_query *query)
 {
     struct support_rows rows;
-    support_store_ask(fixture, query, &rows);
+    support_store_query(fixture, query, &rows);
     size_t count = rows.count;
     support_rows_deinit(&rows);
     return count;
@@ -149,8 +151,8 @@ int main(void)
 #define TEST(name) cmocka_unit_test_setup_teardown(name, support_store_set_up, support_store_tear_down)
     const struct CMUnitTest tests[] = {
         TEST(a_block_of_claims_is_open_until_every_due_time_has_a_result),
-        TEST(a_stretch_brings_the_single_items_it_covers),
-        TEST(a_run_within_a_block_is_found_by_the_beginning_of_its_id),
+        TEST(range_is_returned_with_the_items_it_covers),
+        TEST(run_within_a_block_is_found_by_id_prefix),
         TEST(a_claim_is_settled_by_a_range_that_covers_it),
         TEST(retention_never_cuts_through_a_block_of_claims),
     };

@@ -1,4 +1,4 @@
-// test_store_undo.c - what never was: records of a false time, and lies.
+// test_store_undo.c - tests of undoing records after a clock jump, and of purging a malicious node's records.
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -12,8 +12,8 @@
 
 static struct support_store *const fixture = &support_store_fixture;
 
-// Claims of a schedule that was replaced are closed before they are due.
-static void what_a_right_clock_closed_ahead_of_its_time_is_not_undone(void **state)
+// When a schedule is replaced, its claims are legitimately closed before they are due.
+static void early_skip_by_correct_clock_is_not_undone(void **state)
 {
     (void)state;
     const struct effect_query all = {.query = 1, .kind = EFFECT_QUERY_RUNS, .job = "main/a", .limit = 100};
@@ -28,16 +28,16 @@ static void what_a_right_clock_closed_ahead_of_its_time_is_not_undone(void **sta
                                               .status = LEDGER_MISSED,
                                               .reason = "given up",
                                               .at_ms = SUPPORT_WALL_MS};
-    verdicts[2].at_ms += 60 * MINUTE_MS; // by a false clock
+    verdicts[2].at_ms += 60 * MINUTE_MS; // written by a clock that is an hour ahead
     ledger_verdicts_encode(verdicts, 3, &body);
     support_store_sign(fixture, 1, ENVELOPE_VERDICT, &body);
     support_store_write(fixture, &write);
-    support_store_ask(fixture, &all, &rows);
+    support_store_query(fixture, &all, &rows);
     assert_int_equal(rows.count, 2);
     support_rows_deinit(&rows);
 }
 
-// One due time, in each of these schedule versions.
+// Writes a skip record for the same due time in each schedule version from `first` to `last`.
 static void skip_each(uint8_t signer, uint64_t first, uint64_t last)
 {
     struct ledger_verdict verdict = {.occurrence = support_due("a", SUPPORT_WALL_MS),
@@ -54,40 +54,40 @@ static void skip_each(uint8_t signer, uint64_t first, uint64_t last)
     }
 }
 
-static void a_purge_takes_what_one_signed_and_nothing_else(void **state)
+static void purge_removes_only_the_signers_records(void **state)
 {
     (void)state;
     const struct effect_query all = {.query = 1, .kind = EFFECT_QUERY_RUNS, .job = "main/a", .limit = 100};
     struct support_rows before, after;
     skip_each(1, 1, 1);
     skip_each(2, 1, 1);
-    support_store_ask(fixture, &all, &before);
+    support_store_query(fixture, &all, &before);
     support_store_write(fixture,
                         &(struct effect_write){.kind = EFFECT_WRITE_PURGE, .signer = before.rows[0].signer});
-    support_store_ask(fixture, &all, &after);
+    support_store_query(fixture, &all, &after);
     assert_int_equal(after.count, 1);
     assert_true(hash_equal(&after.rows[0].record, &before.rows[1].record));
     support_rows_deinit(&before);
     support_rows_deinit(&after);
 }
 
-static void due_times_that_all_overlap_keep_no_query_busy(void **state)
+static void overlapping_items_hit_the_query_work_limit(void **state)
 {
     (void)state;
     struct effect_query all = {.query = 1, .kind = EFFECT_QUERY_RUNS, .job = "main/a", .limit = 10000};
     struct support_rows rows;
     skip_each(1, 1, 4000);
-    support_store_ask(fixture, &all, &rows);
-    assert_int_equal(rows.count, 4000); // in one walk
+    support_store_query(fixture, &all, &rows);
+    assert_int_equal(rows.count, 4000); // a single scan finds them all
     support_rows_deinit(&rows);
-    all.failed = true; // each is looked up
+    all.failed = true; // this filter needs a lookup per item
     store_query(fixture->store, &all);
     support_store_gather(fixture, all.query, &rows);
     assert_true(rows.failed);
     support_rows_deinit(&rows);
 }
 
-static void a_purge_finds_its_signer_in_packed_output(void **state)
+static void purge_finds_signer_of_compressed_output(void **state)
 {
     (void)state;
     static const uint8_t zeroes[4096];
@@ -101,7 +101,7 @@ static void a_purge_finds_its_signer_in_packed_output(void **state)
     }
     for (size_t left = 3; left > 0; left--) {
         struct support_rows rows;
-        support_store_ask(fixture, &all, &rows);
+        support_store_query(fixture, &all, &rows);
         assert_int_equal(rows.count, left);
         support_store_write(
             fixture, &(struct effect_write){.kind = EFFECT_WRITE_PURGE, .signer = rows.rows[0].signer});
@@ -119,29 +119,30 @@ static struct hash claim_two_jobs(void)
     return support_store_sign(fixture, 1, ENVELOPE_CLAIM, &body);
 }
 
-// Seeds 1050002401, 1050006256. The core learns from what comes; history must show the same.
-static void a_record_that_comes_again_brings_back_what_was_undone_of_it(void **state)
+// Regression test for seeds 1050002401 and 1050006256. The core applies a record that arrives again, so the
+// store must restore its items too.
+static void resent_record_restores_undone_items(void **state)
 {
     (void)state;
     const struct effect_query all = {.query = 1, .kind = EFFECT_QUERY_RUNS, .job = "", .limit = 100};
     for (int round = 0; round < 2; round++) {
         struct support_rows rows;
         claim_two_jobs();
-        support_store_ask(fixture, &all, &rows);
+        support_store_query(fixture, &all, &rows);
         assert_int_equal(rows.count, 2);
         support_rows_deinit(&rows);
         support_store_write(fixture, &(struct effect_write){.kind = EFFECT_WRITE_UNDO, .job = "main/a"});
     }
 }
 
-static void a_cursor_that_counts_on_what_is_undone_goes_with_it(void **state)
+static void undo_removes_cursor_that_covers_undone_items(void **state)
 {
     (void)state;
     struct buffer body = {0};
     struct support_rows rows;
     const struct ledger_verdict missed = {
         .occurrence = support_due("a", SUPPORT_WALL_MS),
-        .last_due_ms = SUPPORT_WALL_MS + 100 * MINUTE_MS, // most of it has not come
+        .last_due_ms = SUPPORT_WALL_MS + 100 * MINUTE_MS, // most of the range is in the future
         .count = 101,
         .status = LEDGER_MISSED,
         .reason = "no node up",
@@ -154,7 +155,7 @@ static void a_cursor_that_counts_on_what_is_undone_goes_with_it(void **state)
     support_store_cursor(fixture, 1, SUPPORT_WALL_MS + MINUTE_MS, 2);
     support_store_cursor(fixture, 2, SUPPORT_WALL_MS - MINUTE_MS, 1);
     struct ledger_occurrence next = support_due("a", SUPPORT_WALL_MS);
-    next.life = 3; // the job was deleted and made anew
+    next.life = 3; // the job was deleted and created again
     struct ledger_result result = support_result(&next, LEDGER_OK);
     support_store_result(fixture, &result);
     support_store_write(fixture, &write);
@@ -169,14 +170,15 @@ static bool is_missing(const struct hash *id)
     const struct effect_query query = {
         .query = 1, .kind = EFFECT_QUERY_MISSING, .job = "", .ids = bytes_of(id, sizeof *id)};
     struct support_rows rows;
-    support_store_ask(fixture, &query, &rows);
+    support_store_query(fixture, &query, &rows);
     bool is_missing = rows.rows[0].is.list.size > 0;
     support_rows_deinit(&rows);
     return is_missing;
 }
 
-// Seed 1070001214. What all agree on stays undone, or two would send it to each other for ever.
-static void a_record_that_lost_a_part_by_one_clock_alone_is_asked_for(void **state)
+// Regression test for seed 1070001214. An undisputed undo must not mark the record as missing, or two nodes
+// would exchange it forever.
+static void disputable_undo_marks_record_as_missing(void **state)
 {
     (void)state;
     struct effect_write undo = {.kind = EFFECT_WRITE_UNDO, .job = "main/a", .is_disputable = true};
@@ -190,8 +192,8 @@ static void a_record_that_lost_a_part_by_one_clock_alone_is_asked_for(void **sta
     assert_false(is_missing(&id));
 }
 
-// Any member can make its keepers look each second, and a promise to a new owner waits behind that.
-static void to_undo_nothing_reads_no_history(void **state)
+// Undo must be cheap: any node can trigger one on its replicas every second, and takeovers wait behind it.
+static void empty_undo_does_not_scan_history(void **state)
 {
     (void)state;
     const struct effect_write undo = {
@@ -213,14 +215,10 @@ int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, support_store_set_up, support_store_tear_down)
     const struct CMUnitTest tests[] = {
-        TEST(what_a_right_clock_closed_ahead_of_its_time_is_not_undone),
-        TEST(a_purge_takes_what_one_signed_and_nothing_else),
-        TEST(due_times_that_all_overlap_keep_no_query_busy),
-        TEST(a_purge_finds_its_signer_in_packed_output),
-        TEST(a_record_that_comes_again_brings_back_what_was_undone_of_it),
-        TEST(a_cursor_that_counts_on_what_is_undone_goes_with_it),
-        TEST(a_record_that_lost_a_part_by_one_clock_alone_is_asked_for),
-        TEST(to_undo_nothing_reads_no_history),
+        TEST(early_skip_by_correct_clock_is_not_undone),  TEST(purge_removes_only_the_signers_records),
+        TEST(overlapping_items_hit_the_query_work_limit), TEST(purge_finds_signer_of_compressed_output),
+        TEST(resent_record_restores_undone_items),        TEST(undo_removes_cursor_that_covers_undone_items),
+        TEST(disputable_undo_marks_record_as_missing),    TEST(empty_undo_does_not_scan_history),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

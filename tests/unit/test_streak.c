@@ -1,4 +1,5 @@
-// test_streak.c - failures in a row, and the pause that follows from them: by records in any order.
+// test_streak.c - tests the circuit breaker: consecutive failures pause a job, whatever order the records
+// arrive in.
 #include "node/core/ledger/streak.h"
 #include "proto/reason.h"
 #include "tests/unit/support_records.h"
@@ -24,8 +25,8 @@ static struct ledger_result result_of(size_t number, uint32_t attempt, enum ledg
                                   .count = 1};
 }
 
-// Due times that failed, timed out, were cancelled or ok, one a letter; told twice, from one end or the
-// other.
+// Feeds one result per letter (f = failed, t = timed out, c = cancelled, o = ok), twice over, forwards or
+// backwards. Returns the time at which the job paused itself, or 0.
 static int64_t paused_ms(const char *letters, int64_t since_ms, bool is_backwards)
 {
     struct definition definition = support_definition("backup");
@@ -44,7 +45,7 @@ static int64_t paused_ms(const char *letters, int64_t since_ms, bool is_backward
     return ms;
 }
 
-static void only_failures_in_a_row_count_in_whatever_order_they_come(void **state)
+static void only_consecutive_failures_count_in_any_arrival_order(void **state)
 {
     (void)state;
     for (int is_backwards = 0; is_backwards < 2; is_backwards++) {
@@ -57,7 +58,7 @@ static void only_failures_in_a_row_count_in_whatever_order_they_come(void **stat
     }
 }
 
-static void a_due_time_has_failed_when_its_last_attempt_has(void **state)
+static void due_time_fails_when_its_last_attempt_fails(void **state)
 {
     (void)state;
     struct definition definition = support_definition("backup");
@@ -77,7 +78,7 @@ static void a_due_time_has_failed_when_its_last_attempt_has(void **state)
     streak_free(streak);
 }
 
-static void its_verdict_pauses_it_until_a_person_speaks_however_late_it_was_written(void **state)
+static void self_pause_lasts_until_an_operator_acts_even_if_recorded_late(void **state)
 {
     (void)state;
     struct definition definition = support_definition("backup");
@@ -106,9 +107,9 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(only_the_reason_code_pauses_a_job),
-        cmocka_unit_test(only_failures_in_a_row_count_in_whatever_order_they_come),
-        cmocka_unit_test(a_due_time_has_failed_when_its_last_attempt_has),
-        cmocka_unit_test(its_verdict_pauses_it_until_a_person_speaks_however_late_it_was_written),
+        cmocka_unit_test(only_consecutive_failures_count_in_any_arrival_order),
+        cmocka_unit_test(due_time_fails_when_its_last_attempt_fails),
+        cmocka_unit_test(self_pause_lasts_until_an_operator_acts_even_if_recorded_late),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,4 +1,4 @@
-// test_stream.c - two ends of a stream talk through a wire that cuts, flips and lies about lengths.
+// test_stream.c - encrypted streams under fragmentation, bit flips and invalid lengths.
 #include "proto/stream.h"
 
 #include <setjmp.h>
@@ -11,7 +11,7 @@ enum { CALLER, LISTENER };
 
 struct wire {
     struct stream ends[2];
-    struct buffer log; // what both ends saw, one line of bytes per event
+    struct buffer log; // the events of both ends, appended as bytes
 };
 
 static struct fleet_id fleet_of(uint8_t number)
@@ -44,7 +44,7 @@ static void wire_stop(struct wire *wire)
     buffer_deinit(&wire->log);
 }
 
-// Reacts to one event as a caller would, and logs it.
+// Handles one event as a real caller would, and logs it.
 static void react(struct wire *wire, int side, const struct stream_event *event)
 {
     buffer_add_u8(&wire->log, (uint8_t)side);
@@ -71,7 +71,7 @@ static void feed(struct wire *wire, int side, struct bytes bytes)
         react(wire, side, &event);
 }
 
-// Moves everything one side wants to send to the other, in pieces: one of `first` bytes, then `piece` each.
+// Delivers one side's output to the other in pieces: `first` bytes, then `piece` bytes at a time.
 static bool deliver(struct wire *wire, int from, size_t first, size_t piece)
 {
     struct buffer moved = *stream_output(&wire->ends[from]);
@@ -84,7 +84,7 @@ static bool deliver(struct wire *wire, int from, size_t first, size_t piece)
     return any;
 }
 
-static void settle(struct wire *wire, size_t first, size_t piece)
+static void pump(struct wire *wire, size_t first, size_t piece)
 {
     bool more = true;
     while (more) {
@@ -99,19 +99,19 @@ static struct buffer log_of_undisturbed(void)
 {
     struct wire wire;
     wire_start(&wire);
-    settle(&wire, WHOLE, WHOLE);
+    pump(&wire, WHOLE, WHOLE);
     struct buffer log = wire.log;
     wire.log = (struct buffer){0};
     wire_stop(&wire);
     return log;
 }
 
-static void two_ends_meet_and_talk(void **state)
+static void handshake_and_frames_are_exchanged(void **state)
 {
     (void)state;
     struct wire wire;
     wire_start(&wire);
-    settle(&wire, WHOLE, WHOLE);
+    pump(&wire, WHOLE, WHOLE);
     static const uint8_t wanted[] = {LISTENER,
                                      STREAM_EVENT_CALLED,
                                      CALLER,
@@ -168,14 +168,14 @@ static void every_split_of_the_bytes_gives_the_same_events(void **state)
     for (size_t first = 1; first < 200; first++) {
         struct wire wire;
         wire_start(&wire);
-        settle(&wire, first, WHOLE);
+        pump(&wire, first, WHOLE);
         assert_true(bytes_equal(buffer_view(&wire.log), buffer_view(&wanted)));
         wire_stop(&wire);
     }
     for (size_t piece = 1; piece < 120; piece++) {
         struct wire wire;
         wire_start(&wire);
-        settle(&wire, piece, piece);
+        pump(&wire, piece, piece);
         assert_true(bytes_equal(buffer_view(&wire.log), buffer_view(&wanted)));
         wire_stop(&wire);
     }
@@ -217,7 +217,7 @@ static void expect_broken(struct stream *stream, int outcome)
     assert_false(stream_next(stream, &event));
 }
 
-static void a_claim_of_four_gigabytes_takes_no_memory(void **state)
+static void four_gigabyte_length_allocates_nothing(void **state)
 {
     (void)state;
     static const uint8_t claim[4] = {0xff, 0xff, 0xff, 0xff};
@@ -228,7 +228,7 @@ static void a_claim_of_four_gigabytes_takes_no_memory(void **state)
     wire_stop(&wire);
 
     wire_start(&wire);
-    settle(&wire, WHOLE, WHOLE);
+    pump(&wire, WHOLE, WHOLE);
     stream_receive(&wire.ends[CALLER], bytes_of(claim, sizeof claim));
     assert_true(wire.ends[CALLER].input.capacity <= 4096);
     expect_broken(&wire.ends[CALLER], STREAM_BAD_LENGTH);
@@ -252,7 +252,7 @@ static void lengths_just_outside_their_bounds_are_refused(void **state)
     for (size_t i = 0; i < COUNT_OF(frames); i++) {
         struct buffer claim = {0};
         wire_start(&wire);
-        settle(&wire, WHOLE, WHOLE);
+        pump(&wire, WHOLE, WHOLE);
         buffer_add_u32(&claim, frames[i]);
         stream_receive(&wire.ends[LISTENER], buffer_view(&claim));
         expect_broken(&wire.ends[LISTENER], STREAM_BAD_LENGTH);
@@ -268,7 +268,7 @@ static void the_largest_frame_arrives_and_its_memory_is_given_back(void **state)
     struct stream_event event;
     struct wire wire;
     wire_start(&wire);
-    settle(&wire, WHOLE, WHOLE);
+    pump(&wire, WHOLE, WHOLE);
     for (size_t i = 0; i < LIMIT_STREAM_FRAME_SIZE_MAX; i++)
         buffer_add_u8(&large, (uint8_t)(i * 7));
     assert_int_equal(stream_send(&wire.ends[CALLER], 9, buffer_view(&large)), 0);
@@ -287,7 +287,7 @@ static void the_largest_frame_arrives_and_its_memory_is_given_back(void **state)
     wire_stop(&wire);
 }
 
-// Runs the whole conversation with one bit of one direction flipped. True when both ends stayed whole.
+// Runs the whole exchange with one bit flipped in one direction. Returns true if both ends are still open.
 static bool survives_flip(int from, size_t position, struct bytes *ret_log, struct wire *wire)
 {
     size_t passed = 0;
@@ -315,7 +315,8 @@ static void a_flipped_bit_never_reaches_the_caller_as_data(void **state)
             struct wire wire;
             struct bytes log;
             bool whole = survives_flip(from, position, &log, &wire);
-            // A length that grew waits for bytes that never come; all else is broken at once.
+            // An increased length makes the receiver wait for more bytes; any other change breaks the stream
+            // at once.
             assert_false(whole && bytes_equal(log, buffer_view(&wanted)));
             assert_true(log.size < wanted.size || !whole);
             wire_stop(&wire);
@@ -332,7 +333,7 @@ static void frames_cannot_be_repeated_swapped_or_dropped(void **state)
         struct wire wire;
         struct stream_event event;
         wire_start(&wire);
-        settle(&wire, WHOLE, WHOLE);
+        pump(&wire, WHOLE, WHOLE);
         struct buffer *output = stream_output(&wire.ends[CALLER]);
         assert_int_equal(stream_send(&wire.ends[CALLER], 7, bytes_of_text("aaa")), 0);
         size_t size = output->size;
@@ -346,19 +347,19 @@ static void frames_cannot_be_repeated_swapped_or_dropped(void **state)
     }
 }
 
-static void a_frame_sent_back_to_its_sender_does_not_open(void **state)
+static void reflected_frame_is_rejected(void **state)
 {
     (void)state;
     struct wire wire;
     wire_start(&wire);
-    settle(&wire, WHOLE, WHOLE);
+    pump(&wire, WHOLE, WHOLE);
     assert_int_equal(stream_send(&wire.ends[CALLER], 7, bytes_of_text("mirror")), 0);
     stream_receive(&wire.ends[CALLER], buffer_view(stream_output(&wire.ends[CALLER])));
     expect_broken(&wire.ends[CALLER], STREAM_FORGED);
     wire_stop(&wire);
 }
 
-static void who_does_not_know_the_fleet_gets_no_answer(void **state)
+static void wrong_fleet_id_gets_no_answer(void **state)
 {
     (void)state;
     struct wire wire;
@@ -395,7 +396,7 @@ static void unknown_versions_and_purposes_get_no_answer(void **state)
     }
 }
 
-static void speaking_before_the_answer_breaks_the_stream(void **state)
+static void data_out_of_turn_breaks_the_stream(void **state)
 {
     (void)state;
     struct wire wire;
@@ -407,7 +408,7 @@ static void speaking_before_the_answer_breaks_the_stream(void **state)
     assert_true(stream_next(&wire.ends[LISTENER], &event));
     assert_int_equal(event.kind, STREAM_EVENT_CALLED);
     expect_broken(&wire.ends[LISTENER], STREAM_OUT_OF_TURN);
-    assert_int_equal(stream_accept(&wire.ends[LISTENER]), STREAM_OUT_OF_TURN); // too late
+    assert_int_equal(stream_accept(&wire.ends[LISTENER]), STREAM_OUT_OF_TURN); // the stream is already broken
     assert_int_equal(stream_output(&wire.ends[LISTENER])->size, 0);
     wire_stop(&wire);
 
@@ -435,7 +436,7 @@ static void nothing_is_sent_before_the_stream_is_open(void **state)
     wire_stop(&wire);
 }
 
-static void a_certificate_that_is_too_large_leaves_a_second_try(void **state)
+static void oversized_confirm_payload_can_be_retried(void **state)
 {
     (void)state;
     static const uint8_t large[STREAM_PAYLOAD_OF_CONFIRM_MAX + 1];
@@ -456,20 +457,20 @@ static void a_certificate_that_is_too_large_leaves_a_second_try(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(two_ends_meet_and_talk),
+        cmocka_unit_test(handshake_and_frames_are_exchanged),
         cmocka_unit_test(every_split_of_the_bytes_gives_the_same_events),
         cmocka_unit_test(a_join_call_shows_its_tag_before_any_answer),
-        cmocka_unit_test(a_claim_of_four_gigabytes_takes_no_memory),
+        cmocka_unit_test(four_gigabyte_length_allocates_nothing),
         cmocka_unit_test(lengths_just_outside_their_bounds_are_refused),
         cmocka_unit_test(the_largest_frame_arrives_and_its_memory_is_given_back),
         cmocka_unit_test(a_flipped_bit_never_reaches_the_caller_as_data),
         cmocka_unit_test(frames_cannot_be_repeated_swapped_or_dropped),
-        cmocka_unit_test(a_frame_sent_back_to_its_sender_does_not_open),
-        cmocka_unit_test(who_does_not_know_the_fleet_gets_no_answer),
+        cmocka_unit_test(reflected_frame_is_rejected),
+        cmocka_unit_test(wrong_fleet_id_gets_no_answer),
         cmocka_unit_test(unknown_versions_and_purposes_get_no_answer),
-        cmocka_unit_test(speaking_before_the_answer_breaks_the_stream),
+        cmocka_unit_test(data_out_of_turn_breaks_the_stream),
         cmocka_unit_test(nothing_is_sent_before_the_stream_is_open),
-        cmocka_unit_test(a_certificate_that_is_too_large_leaves_a_second_try),
+        cmocka_unit_test(oversized_confirm_payload_can_be_retried),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

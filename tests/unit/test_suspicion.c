@@ -1,4 +1,4 @@
-// test_suspicion.c - how long an accused has; how long a peer usually takes.
+// test_suspicion.c - suspicion timeouts and round-trip time estimation.
 #include "gossip/roundtrip.h"
 #include "gossip/suspicion.h"
 
@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-static void the_minimum_meets_its_points_and_never_falls_as_the_fleet_grows(void **state)
+static void minimum_timeout_matches_table_and_is_monotonic(void **state)
 {
     (void)state;
     assert_int_equal(suspicion_minimum_ms(1), 2000);
@@ -23,7 +23,8 @@ static void a_small_fleet_needs_fewer_accusers(void **state)
 {
     (void)state;
     assert_int_equal(suspicion_accusers_needed(0), 1);
-    assert_int_equal(suspicion_accusers_needed(1), 1); // I alone, when there are two of us
+    // In a fleet of two, this node is the only possible accuser
+    assert_int_equal(suspicion_accusers_needed(1), 1);
     assert_int_equal(suspicion_accusers_needed(2), 2);
     assert_int_equal(suspicion_accusers_needed(3), 3);
     assert_int_equal(suspicion_accusers_needed(9999), 3);
@@ -48,17 +49,19 @@ static void an_unknown_peer_gets_the_longest_wait(void **state)
     assert_int_equal(roundtrip_timeout_ms(&roundtrip, 100, 500), 500);
 }
 
-static void the_wait_follows_the_path(void **state)
+static void timeout_tracks_the_round_trip_time(void **state)
 {
     (void)state;
     struct roundtrip roundtrip = {0};
     for (size_t i = 0; i < 100; i++)
         roundtrip_add(&roundtrip, 60);
-    assert_in_range(roundtrip_timeout_ms(&roundtrip, 10, 500), 60, 70); // steady: close to the mean
+    // A steady RTT gives a timeout close to the mean
+    assert_in_range(roundtrip_timeout_ms(&roundtrip, 10, 500), 60, 70);
     assert_int_equal(roundtrip_timeout_ms(&roundtrip, 100, 500), 100);
     for (size_t i = 0; i < 100; i++)
         roundtrip_add(&roundtrip, i % 2 ? 20 : 100);
-    assert_in_range(roundtrip_timeout_ms(&roundtrip, 10, 500), 180, 260); // shaky: mean + 4 deviations
+    // A varying RTT gives mean + 4 deviations
+    assert_in_range(roundtrip_timeout_ms(&roundtrip, 10, 500), 180, 260);
     for (size_t i = 0; i < 100; i++)
         roundtrip_add(&roundtrip, 1);
     assert_in_range(roundtrip_timeout_ms(&roundtrip, 1, 500), 1, 5);
@@ -69,11 +72,11 @@ static void the_wait_follows_the_path(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(the_minimum_meets_its_points_and_never_falls_as_the_fleet_grows),
+        cmocka_unit_test(minimum_timeout_matches_table_and_is_monotonic),
         cmocka_unit_test(a_small_fleet_needs_fewer_accusers),
         cmocka_unit_test(every_accuser_shortens_the_time_down_to_the_minimum),
         cmocka_unit_test(an_unknown_peer_gets_the_longest_wait),
-        cmocka_unit_test(the_wait_follows_the_path),
+        cmocka_unit_test(timeout_tracks_the_round_trip_time),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

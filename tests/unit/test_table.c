@@ -1,4 +1,4 @@
-// test_table.c - what the table takes, refuses, keeps and forgets.
+// test_table.c - the job table: which records it accepts, rejects, keeps and prunes.
 #include "tests/unit/support_table.h"
 
 #include <setjmp.h>
@@ -32,7 +32,7 @@ static struct table_job *job(const char *name)
     return support_table_job(&fx, name);
 }
 
-// Keeps what the table has of this signer up to `at_ms`.
+// Revokes a signer, keeping valid its records in the table that are stamped up to `at_ms`.
 static void revoke(uint8_t number, int64_t at_ms)
 {
     struct support_revocation revocation;
@@ -65,7 +65,7 @@ static void a_definition_makes_a_job(void **state)
     support_record_deinit(&record);
 }
 
-static void a_record_is_taken_once_and_never_with_another_signature(void **state)
+static void duplicate_is_known_and_bad_signature_is_rejected(void **state)
 {
     (void)state;
     struct support_record record = support_define(&fx, &fx.alice, "backup", 1, 1);
@@ -78,7 +78,7 @@ static void a_record_is_taken_once_and_never_with_another_signature(void **state
     support_record_deinit(&record);
 }
 
-static void strangers_nodes_and_roots_define_nothing(void **state)
+static void only_operators_may_define_jobs(void **state)
 {
     (void)state;
     uint8_t signers[] = {SUPPORT_CAROL, SUPPORT_NODE, SUPPORT_ROOT};
@@ -119,7 +119,7 @@ static void the_user_of_a_definition_is_part_of_the_scope(void **state)
     scope.users = others;
     support_trust_entry(&fx.trust, support_operator(SUPPORT_CAROL, &scope), NULL);
     assert_int_equal(support_table_take(&fx, support_define(&fx, &carol, "other", 1, 1)), TABLE_OUT_OF_SCOPE);
-    table_recheck(&fx.table, &fx.trust.log); // narrowed: keeps its place, runs nothing
+    table_recheck(&fx.table, &fx.trust.log); // the definition stays, but may no longer run
     assert_int_equal(job("backup")->life, 1);
     assert_int_equal(table_job_permission(job("backup")), PERMISSION_NARROWED);
     assert_false(table_job_is_runnable(job("backup")));
@@ -154,7 +154,7 @@ static void the_higher_version_is_active_whatever_comes_first(void **state)
     assert_int_equal(support_table_add(&fx, &one), TABLE_SUPERSEDED);
     assert_int_equal(job("backup")->active->version, 2);
     assert_int_equal(job("backup")->conflict_count, 0);
-    assert_non_null(table_find_record(&fx.table, &one.id)); // kept, not live
+    assert_non_null(table_find_record(&fx.table, &one.id)); // stored, but not live
     assert_int_equal(fx.table.live.count, 1);
     support_record_deinit(&one);
     support_record_deinit(&two);
@@ -167,7 +167,7 @@ static void only_a_few_superseded_definitions_are_kept(void **state)
         assert_int_equal(support_table_take(&fx, support_define(&fx, &fx.alice, "backup", 1, version)), 0);
     assert_int_equal(job("backup")->record_count, 1 + TABLE_JOB_OLD_DEFINITION_COUNT_MAX);
     size_t dropped = 0;
-    for (struct reconcile_item item; table_take_dropped(&fx.table, &item);) {
+    for (struct reconcile_item item; table_pop_dropped(&fx.table, &item);) {
         assert_null(table_find_record(&fx.table, &(struct record_id){item.id}));
         dropped++;
     }
@@ -186,7 +186,7 @@ static void a_pause_holds_until_a_resume_names_it(void **state)
     assert_int_equal(support_table_add(&fx, &second), 0);
     assert_int_equal(job("backup")->open_pause_count, 2);
     support_table_take(&fx, support_resume(&fx, &fx.alice, "backup", &first.id, 30));
-    assert_true(table_job_is_paused(job("backup"), SUPPORT_WALL_MS)); // the other one holds
+    assert_true(table_job_is_paused(job("backup"), SUPPORT_WALL_MS)); // the second pause still applies
     const struct table_record *open = table_job_next_pause(job("backup"), NULL);
     struct arena arena = {0};
     struct pause decoded;
@@ -229,12 +229,12 @@ static void a_pause_before_its_definition_holds_from_the_start(void **state)
     assert_int_equal(support_table_take(&fx, support_pause(&fx, &fx.alice, "backup", 1, 10)),
                      TABLE_SUPERSEDED);
     assert_int_equal(job("backup")->life, 0);
-    assert_null(table_next_job(&fx.table, NULL)); // a name without a life is no job
+    assert_null(table_next_job(&fx.table, NULL)); // a name with only a pause is not listed as a job
     support_table_take(&fx, support_define(&fx, &fx.alice, "backup", 1, 1));
     assert_true(table_job_is_paused(job("backup"), SUPPORT_WALL_MS));
 }
 
-static void a_pause_with_an_end_ends_by_the_caller_s_clock(void **state)
+static void timed_pause_ends_by_the_given_clock(void **state)
 {
     (void)state;
     support_table_take(&fx, support_define(&fx, &fx.alice, "backup", 1, 1));
@@ -246,7 +246,7 @@ static void a_pause_with_an_end_ends_by_the_caller_s_clock(void **state)
 
 // --- deletes -----------------------------------------------------------------
 
-static void a_delete_beats_every_edit_of_its_life(void **state)
+static void delete_beats_every_edit_of_its_incarnation(void **state)
 {
     (void)state;
     support_table_take(&fx, support_define(&fx, &fx.alice, "backup", 1, 1));
@@ -256,10 +256,10 @@ static void a_delete_beats_every_edit_of_its_life(void **state)
     assert_int_equal(job("backup")->life, 2);
     assert_null(job("backup")->active);
     assert_null(table_definition(&fx.table, job("backup")));
-    assert_int_equal(fx.table.live.count, 1); // the tombstone
+    assert_int_equal(fx.table.live.count, 1); // only the tombstone is live
 }
 
-static void a_new_life_leaves_the_old_pauses_behind(void **state)
+static void new_incarnation_ignores_old_pauses(void **state)
 {
     (void)state;
     support_table_take(&fx, support_define(&fx, &fx.alice, "backup", 1, 1));
@@ -268,7 +268,8 @@ static void a_new_life_leaves_the_old_pauses_behind(void **state)
     assert_int_equal(support_table_take(&fx, support_define(&fx, &fx.alice, "backup", 3, 1)), 0);
     assert_int_equal(job("backup")->life, 3);
     assert_false(table_job_is_paused(job("backup"), SUPPORT_WALL_MS));
-    assert_int_equal(fx.table.live.count, 2); // the tombstone stays: nothing resurrects
+    // The tombstone stays live, so old records cannot revive the job
+    assert_int_equal(fx.table.live.count, 2);
     assert_int_equal(support_table_take(&fx, support_define(&fx, &fx.bob, "backup", 1, 50)),
                      TABLE_SUPERSEDED);
     assert_int_equal(job("backup")->active->life, 3);
@@ -276,33 +277,34 @@ static void a_new_life_leaves_the_old_pauses_behind(void **state)
 
 // --- revocation --------------------------------------------------------------
 
-static void a_definition_that_the_revocation_names_keeps_its_place_and_is_denied(void **state)
+static void listed_definition_of_revoked_key_stays_but_is_denied(void **state)
 {
     (void)state;
     support_table_take(&fx, support_define(&fx, &fx.bob, "backup", 1, 1)); // stamp 101
     support_table_take(&fx, support_define(&fx, &fx.alice, "backup", 1, 2));
     revoke(SUPPORT_ALICE, 5000);
-    assert_int_equal(job("backup")->active->version, 2); // not back to what the edit replaced
+    assert_int_equal(job("backup")->active->version, 2); // the job does not fall back to the previous version
     assert_int_equal(table_job_permission(job("backup")), PERMISSION_REVOKED);
     assert_false(table_job_is_runnable(job("backup")));
-    support_table_take(&fx, support_define(&fx, &fx.bob, "backup", 1, 3)); // adopted
+    // A new version by another operator makes it runnable
+    support_table_take(&fx, support_define(&fx, &fx.bob, "backup", 1, 3));
     assert_true(table_job_is_runnable(job("backup")));
 }
 
-static void a_definition_that_the_revocation_does_not_name_never_was(void **state)
+static void unlisted_definition_of_revoked_key_is_invalid(void **state)
 {
     (void)state;
     support_table_take(&fx, support_define(&fx, &fx.bob, "backup", 1, 1));
     support_table_take(&fx, support_define(&fx, &fx.alice, "backup", 1, 2));
     struct support_record late = support_define(&fx, &fx.alice, "backup", 1, 3);
-    revoke(SUPPORT_ALICE, 1); // its stamps are 102 and 103
+    revoke(SUPPORT_ALICE, 1); // Alice's definitions have stamps 102 and 103, so neither is kept
     assert_int_equal(job("backup")->active->version, 1);
     assert_true(table_job_is_runnable(job("backup")));
     assert_int_equal(support_table_add(&fx, &late), TABLE_VOID);
     support_record_deinit(&late);
 }
 
-static void what_was_stopped_before_the_revocation_stays_stopped(void **state)
+static void listed_deletes_and_pauses_survive_revocation(void **state)
 {
     (void)state;
     support_table_take(&fx, support_define(&fx, &fx.bob, "gone", 1, 1));
@@ -314,7 +316,7 @@ static void what_was_stopped_before_the_revocation_stays_stopped(void **state)
     assert_true(table_job_is_paused(job("held"), SUPPORT_WALL_MS));
 }
 
-static void a_revoked_key_deletes_and_pauses_nothing_whatever_date_it_writes(void **state)
+static void revoked_key_cannot_backdate_deletes_or_pauses(void **state)
 {
     (void)state;
     support_table_take(&fx, support_define(&fx, &fx.bob, "backup", 1, 1));
@@ -322,7 +324,7 @@ static void a_revoked_key_deletes_and_pauses_nothing_whatever_date_it_writes(voi
                           held = support_pause(&fx, &fx.alice, "backup", 1, 5),
                           early = support_delete(&fx, &fx.alice, "backup", 2, 6);
     support_table_add(&fx, &early);
-    revoke(SUPPORT_ALICE, 5); // does not keep the delete that came in already
+    revoke(SUPPORT_ALICE, 5); // invalidates the delete that was already applied
     assert_int_equal(job("backup")->life, 1);
     assert_true(table_job_is_runnable(job("backup")));
     assert_int_equal(support_table_add(&fx, &gone), TABLE_VOID);
@@ -358,9 +360,9 @@ static void a_recreation_that_is_void_leaves_the_job_deleted(void **state)
     assert_null(job("backup")->active);
 }
 
-// --- orders ------------------------------------------------------------------
+// --- run requests ------------------------------------------------------------
 
-static void an_order_is_an_element_of_its_own(void **state)
+static void run_request_is_stored_independently_of_jobs(void **state)
 {
     (void)state;
     struct support_record record = support_order(&fx, &fx.alice, "backup", 0);
@@ -368,20 +370,20 @@ static void an_order_is_an_element_of_its_own(void **state)
     const struct table_order *order = table_find_order(&fx.table, &record.id);
     assert_int_equal(order->order.action, ORDER_RUN);
     assert_string_equal(order->order.name, "backup");
-    assert_ptr_equal(table_take_changed_order(&fx.table), order);
-    assert_null(table_take_changed_order(&fx.table));
+    assert_ptr_equal(table_pop_changed_order(&fx.table), order);
+    assert_null(table_pop_changed_order(&fx.table));
     assert_ptr_equal(table_next_order(&fx.table, NULL), order);
     assert_null(table_next_order(&fx.table, order));
     revoke(SUPPORT_ALICE, 5);
     assert_true(table_order_is_denied(table_find_order(&fx.table, &record.id)));
-    assert_non_null(table_take_changed_order(&fx.table));
-    revoke(SUPPORT_ALICE, -5); // another one that does not name it turns up
+    assert_non_null(table_pop_changed_order(&fx.table));
+    revoke(SUPPORT_ALICE, -5); // a second revocation that does not list the request
     assert_null(table_next_order(&fx.table, NULL));
     assert_int_equal(fx.table.live.count, 0);
     support_record_deinit(&record);
 }
 
-static void an_order_is_forgotten_a_day_after_its_window(void **state)
+static void run_request_is_pruned_a_day_after_its_window(void **state)
 {
     (void)state;
     struct support_record record = support_order(&fx, &fx.alice, "backup", 0);
@@ -393,10 +395,11 @@ static void an_order_is_forgotten_a_day_after_its_window(void **state)
     table_prune(&fx.table, hour_ms + HOUR);
     assert_null(table_find_order(&fx.table, &record.id));
     struct reconcile_item dropped;
-    assert_true(table_take_dropped(&fx.table, &dropped));
+    assert_true(table_pop_dropped(&fx.table, &dropped));
     assert_true(hash_equal(&dropped.id, &record.id.hash));
     assert_int_equal(fx.table.live.count, 0);
-    assert_int_equal(support_table_add(&fx, &record), TABLE_EXPIRED); // a peer that has not pruned yet
+    // As if resent by a peer that has not pruned yet
+    assert_int_equal(support_table_add(&fx, &record), TABLE_EXPIRED);
     support_record_deinit(&record);
 }
 
@@ -413,7 +416,7 @@ static void pruning_forgets_the_superseded_and_changes_nothing_else(void **state
     table_prune(&fx.table, SUPPORT_WALL_MS + 36 * DAY);
     struct hash after = table_digest(&fx.table);
     assert_true(hash_equal(&before, &after));
-    assert_int_equal(fx.table.records.count, 3); // definition 2, resume, tombstone
+    assert_int_equal(fx.table.records.count, 3); // definition version 2, the resume and the tombstone
     assert_false(table_job_is_paused(job("backup"), SUPPORT_WALL_MS));
     support_record_deinit(&pause);
 }
@@ -434,24 +437,24 @@ static void a_large_table_is_pruned_in_pieces(void **state)
     assert_null(fx.table.pruning);
 }
 
-static void a_pause_with_an_end_is_forgotten_a_day_after_it(void **state)
+static void timed_pause_is_pruned_a_day_after_its_end(void **state)
 {
     (void)state;
     support_table_take(&fx, support_define(&fx, &fx.alice, "backup", 1, 1));
     support_table_take(&fx, support_pause_until(&fx, "backup", SUPPORT_WALL_MS + HOUR));
     support_table_take(&fx, support_pause_until(&fx, "nothing", SUPPORT_WALL_MS + HOUR));
     assert_non_null(job("nothing"));
-    while (table_take_changed_job(&fx.table))
+    while (table_pop_changed_job(&fx.table))
         ;
     assert_int_equal(table_live(&fx.table).count, 2);
     table_prune(&fx.table, SUPPORT_WALL_MS + 2 * DAY);
     assert_int_equal(job("backup")->open_pause_count, 0);
     assert_int_equal(table_live(&fx.table).count, 1);
-    assert_ptr_equal(table_take_changed_job(&fx.table), job("backup"));
-    assert_null(job("nothing")); // no record, no name
+    assert_ptr_equal(table_pop_changed_job(&fx.table), job("backup"));
+    assert_null(job("nothing")); // a job without records is removed
 }
 
-// --- what a person's node refuses -------------------------------------------
+// --- checks on submission ----------------------------------------------------
 
 static int submit(struct support_record record)
 {
@@ -469,7 +472,7 @@ static void pausing_an_unknown_job_is_refused(void **state)
     assert_null(job("backup"));
 }
 
-static void an_edit_of_what_changed_meanwhile_is_refused(void **state)
+static void stale_edit_is_rejected(void **state)
 {
     (void)state;
     assert_int_equal(submit(support_define(&fx, &fx.alice, "backup", 1, 1)), 0);
@@ -505,37 +508,37 @@ static void the_seventeenth_open_pause_is_refused_but_merged(void **state)
     support_record_deinit(&one_more);
 }
 
-// --- what the core builds on -------------------------------------------------
+// --- change tracking, iteration and restore ----------------------------------
 
-static void changes_are_told_once_per_name(void **state)
+static void changes_are_reported_once_per_job(void **state)
 {
     (void)state;
     support_table_take(&fx, support_define(&fx, &fx.alice, "b", 1, 1));
     support_table_take(&fx, support_define(&fx, &fx.alice, "a", 1, 1));
     support_table_take(&fx, support_pause(&fx, &fx.alice, "b", 1, 10));
-    assert_ptr_equal(table_take_changed_job(&fx.table), job("b"));
-    assert_ptr_equal(table_take_changed_job(&fx.table), job("a"));
-    assert_null(table_take_changed_job(&fx.table));
-    support_table_take(&fx, support_define(&fx, &fx.alice, "b", 1, 1)); // known
-    assert_null(table_take_changed_job(&fx.table));
-    revoke(SUPPORT_ALICE, 5000); // now denied
-    assert_non_null(table_take_changed_job(&fx.table));
-    assert_non_null(table_take_changed_job(&fx.table));
-    assert_null(table_take_changed_job(&fx.table));
+    assert_ptr_equal(table_pop_changed_job(&fx.table), job("b"));
+    assert_ptr_equal(table_pop_changed_job(&fx.table), job("a"));
+    assert_null(table_pop_changed_job(&fx.table));
+    support_table_take(&fx, support_define(&fx, &fx.alice, "b", 1, 1)); // already known, so not a change
+    assert_null(table_pop_changed_job(&fx.table));
+    revoke(SUPPORT_ALICE, 5000); // both jobs become denied
+    assert_non_null(table_pop_changed_job(&fx.table));
+    assert_non_null(table_pop_changed_job(&fx.table));
+    assert_null(table_pop_changed_job(&fx.table));
 }
 
-// Seed 1220003232. Its schedule had due times, and somebody has to say what became of them.
+// Regression (seed 1220003232): the superseded schedule had due times, whose outcomes must still be recorded.
 static void a_definition_that_comes_after_its_successor_is_a_change(void **state)
 {
     (void)state;
     support_table_take(&fx, support_define(&fx, &fx.alice, "backup", 1, 3));
-    assert_non_null(table_take_changed_job(&fx.table));
+    assert_non_null(table_pop_changed_job(&fx.table));
     assert_int_equal(support_table_take(&fx, support_define(&fx, &fx.alice, "backup", 1, 1)),
                      TABLE_SUPERSEDED);
-    assert_ptr_equal(table_take_changed_job(&fx.table), job("backup"));
+    assert_ptr_equal(table_pop_changed_job(&fx.table), job("backup"));
 }
 
-static void only_definitions_asked_for_of_late_stay_decoded(void **state)
+static void only_recently_used_definitions_stay_cached(void **state)
 {
     enum { COUNT = TABLE_JOB_DECODED_COUNT_MAX + 10 };
     (void)state;
@@ -609,12 +612,12 @@ static void the_fingerprint_is_that_of_the_live_list(void **state)
             fingerprint_add(&sum, &view.items[k].id);
             assert_true(k == 0 || reconcile_item_compare(&view.items[k - 1], &view.items[k]) < 0);
         }
-        struct hash expected = fingerprint_hash(&sum), told = table_fingerprint(&fx.table);
-        assert_true(hash_equal(&expected, &told));
+        struct hash expected = fingerprint_hash(&sum), actual = table_fingerprint(&fx.table);
+        assert_true(hash_equal(&expected, &actual));
     }
 }
 
-static void noise_is_refused(void **state)
+static void corrupt_records_are_rejected(void **state)
 {
     (void)state;
     struct support_record record = support_define(&fx, &fx.alice, "backup", 1, 1);
@@ -642,8 +645,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(a_definition_makes_a_job),
-        TEST(a_record_is_taken_once_and_never_with_another_signature),
-        TEST(strangers_nodes_and_roots_define_nothing),
+        TEST(duplicate_is_known_and_bad_signature_is_rejected),
+        TEST(only_operators_may_define_jobs),
         TEST(an_operator_stays_within_its_scope),
         TEST(the_user_of_a_definition_is_part_of_the_scope),
         TEST(a_record_under_a_newer_log_waits_for_the_log),
@@ -653,31 +656,31 @@ int main(void)
         TEST(a_resume_that_comes_before_its_pause_works),
         TEST(a_resume_of_another_job_lifts_nothing),
         TEST(a_pause_before_its_definition_holds_from_the_start),
-        TEST(a_pause_with_an_end_ends_by_the_caller_s_clock),
-        TEST(a_delete_beats_every_edit_of_its_life),
-        TEST(a_new_life_leaves_the_old_pauses_behind),
-        TEST(a_definition_that_the_revocation_names_keeps_its_place_and_is_denied),
-        TEST(a_definition_that_the_revocation_does_not_name_never_was),
-        TEST(what_was_stopped_before_the_revocation_stays_stopped),
-        TEST(a_revoked_key_deletes_and_pauses_nothing_whatever_date_it_writes),
+        TEST(timed_pause_ends_by_the_given_clock),
+        TEST(delete_beats_every_edit_of_its_incarnation),
+        TEST(new_incarnation_ignores_old_pauses),
+        TEST(listed_definition_of_revoked_key_stays_but_is_denied),
+        TEST(unlisted_definition_of_revoked_key_is_invalid),
+        TEST(listed_deletes_and_pauses_survive_revocation),
+        TEST(revoked_key_cannot_backdate_deletes_or_pauses),
         TEST(a_resume_that_is_void_lifts_nothing),
         TEST(a_recreation_that_is_void_leaves_the_job_deleted),
-        TEST(an_order_is_an_element_of_its_own),
-        TEST(an_order_is_forgotten_a_day_after_its_window),
+        TEST(run_request_is_stored_independently_of_jobs),
+        TEST(run_request_is_pruned_a_day_after_its_window),
         TEST(pruning_forgets_the_superseded_and_changes_nothing_else),
         TEST(a_large_table_is_pruned_in_pieces),
-        TEST(a_pause_with_an_end_is_forgotten_a_day_after_it),
+        TEST(timed_pause_is_pruned_a_day_after_its_end),
         TEST(pausing_an_unknown_job_is_refused),
-        TEST(an_edit_of_what_changed_meanwhile_is_refused),
+        TEST(stale_edit_is_rejected),
         TEST(a_stamp_from_the_future_is_refused),
         TEST(the_seventeenth_open_pause_is_refused_but_merged),
-        TEST(changes_are_told_once_per_name),
+        TEST(changes_are_reported_once_per_job),
         TEST(a_definition_that_comes_after_its_successor_is_a_change),
-        TEST(only_definitions_asked_for_of_late_stay_decoded),
+        TEST(only_recently_used_definitions_stay_cached),
         TEST(jobs_are_walked_in_name_order),
         TEST(a_restored_table_is_the_same_table),
         TEST(the_fingerprint_is_that_of_the_live_list),
-        TEST(noise_is_refused),
+        TEST(corrupt_records_are_rejected),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

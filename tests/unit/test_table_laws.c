@@ -1,9 +1,8 @@
-// test_table_laws.c - the table's laws: any order of arrival, any division among replicas, any repetition
-// comes to one table.
+// test_table_laws.c - CRDT convergence of the job table under reordering, duplication and partial delivery.
 //
-// Small scenarios are gone through exhaustively: every order of all operations at one replica, and every
-// way of giving each operation to some of three replicas that then repair each other. Longer random
-// sequences are compared with an oracle that works the state out from the plain list of records.
+// Small scenarios are tested exhaustively: every order of the operations at one replica, and every
+// distribution over three replicas followed by anti-entropy. Longer random sequences are compared with an
+// oracle that computes the state from a plain list of records.
 #include "tests/unit/support_table.h"
 
 #include <setjmp.h>
@@ -17,17 +16,17 @@
 enum {
     OPERATION_COUNT_MAX = 40,
     REPLICA_COUNT = 3,
-    REVOKED_MS = 5000, // the revocation names what its signer stamped until then
+    REVOKED_MS = 5000, // the revocation keeps the records stamped up to this time
 };
 
-// One thing that reaches a replica: a record, or the authority entry that changes who may do what.
+// One input to a replica: a record, or the authority log entry that changes permissions.
 struct operation {
     struct support_record record;
     bool is_authority;
 };
 
-static struct support_table fx;    // signs; its trust.log is the log before the authority entry
-static struct authority_log later; // the log with it
+static struct support_table fx;    // signs the records; its trust.log lacks the extra authority entry
+static struct authority_log later; // the log including the extra authority entry
 static struct operation operations[OPERATION_COUNT_MAX];
 static size_t operation_count;
 
@@ -115,7 +114,7 @@ static int teardown(void **state)
 struct replica {
     struct table table;
     const struct authority_log *log;
-    const struct operation *waiting[OPERATION_COUNT_MAX]; // for the authority log
+    const struct operation *waiting[OPERATION_COUNT_MAX]; // operations waiting for the newer authority log
     size_t waiting_count;
 };
 
@@ -125,23 +124,23 @@ static void replica_init(struct replica *replica)
     table_init(&replica->table);
 }
 
-static void replica_take(struct replica *replica, const struct operation *operation);
+static void replica_apply(struct replica *replica, const struct operation *operation);
 
-static void replica_take_authority(struct replica *replica)
+static void replica_update_log(struct replica *replica)
 {
     size_t count = replica->waiting_count;
     replica->log = &later;
     replica->waiting_count = 0;
     table_recheck(&replica->table, &later);
     for (size_t i = 0; i < count; i++)
-        replica_take(replica, replica->waiting[i]);
+        replica_apply(replica, replica->waiting[i]);
 }
 
-// Signatures were checked once, in base_digest; here only merging is judged.
-static void replica_take(struct replica *replica, const struct operation *operation)
+// Applies an operation without a signature check; base_digest() has already verified every record.
+static void replica_apply(struct replica *replica, const struct operation *operation)
 {
     if (operation->is_authority) {
-        replica_take_authority(replica);
+        replica_update_log(replica);
         return;
     }
     int outcome = table_restore(&replica->table, replica->log, buffer_view(&operation->record.envelope));
@@ -151,13 +150,13 @@ static void replica_take(struct replica *replica, const struct operation *operat
         assert_true(outcome <= TABLE_SUPERSEDED || outcome == TABLE_VOID || outcome == TABLE_OUT_OF_SCOPE);
 }
 
-// In the order they were made, with every signature checked.
+// Applies all operations in their original order, checking signatures, and returns the reference digest.
 static struct hash base_digest(struct table *table)
 {
     const struct authority_log *log = &fx.trust.log;
     struct record_id id;
     table_init(table);
-    for (int pass = 0; pass < 2; pass++) { // the second finds what waited for the authority log
+    for (int pass = 0; pass < 2; pass++) { // the second pass adds records that needed the newer log
         for (size_t i = 0; i < operation_count; i++) {
             if (operations[i].is_authority) {
                 log = &later;
@@ -202,12 +201,12 @@ static void every_order_gives(const struct hash *expected)
         struct replica replica;
         replica_init(&replica);
         for (size_t i = 0; i < operation_count; i++)
-            replica_take(&replica, &operations[order[i]]);
+            replica_apply(&replica, &operations[order[i]]);
         struct hash got = table_digest(&replica.table);
         if (!hash_equal(expected, &got)) {
             for (size_t i = 0; i < operation_count; i++)
                 print_error("%zu ", order[i]);
-            fail_msg("this order gives another table");
+            fail_msg("this order gives a different table");
         }
         table_deinit(&replica.table);
     } while (next_order(order, operation_count));
@@ -232,7 +231,7 @@ static void send_all(struct replica *from, struct replica *to, const struct reco
     }
 }
 
-// What two nodes do when their fingerprints differ: find and send live records, nothing else.
+// Runs anti-entropy between two replicas if their fingerprints differ. Only live records are sent.
 static void repair(struct replica *a, struct replica *b)
 {
     if (tables_are_equal(a, b))
@@ -268,8 +267,9 @@ static void repair_all(struct replica replicas[REPLICA_COUNT])
     }
 }
 
-// `sharing` says in base 7 which non-empty set of replicas hears of each operation by itself.
-static void share_out(unsigned sharing, const struct hash *expected)
+// Tests one distribution. Each base-7 digit of `sharing` selects the non-empty set of replicas that receive
+// one operation directly.
+static void check_distribution(unsigned sharing, const struct hash *expected)
 {
     struct replica replicas[REPLICA_COUNT];
     for (size_t k = 0; k < REPLICA_COUNT; k++)
@@ -277,10 +277,10 @@ static void share_out(unsigned sharing, const struct hash *expected)
     for (size_t i = 0; i < operation_count; i++, sharing /= 7)
         for (size_t k = 0; k < REPLICA_COUNT; k++)
             if ((1 + sharing % 7) >> k & 1)
-                replica_take(&replicas[k], &operations[i]);
-    for (size_t k = 0; k < REPLICA_COUNT; k++) // the log reaches everybody before repair, as in the daemon
+                replica_apply(&replicas[k], &operations[i]);
+    for (size_t k = 0; k < REPLICA_COUNT; k++) // as in the agent, the authority log is synchronized first
         if (replicas[k].log != &later)
-            replica_take_authority(&replicas[k]);
+            replica_update_log(&replicas[k]);
     repair_all(replicas);
     for (size_t k = 0; k < REPLICA_COUNT; k++) {
         struct hash got = table_digest(&replicas[k].table);
@@ -294,13 +294,14 @@ static void every_sharing_gives(const struct hash *expected)
     unsigned sharings = 1;
     for (size_t i = 0; i < operation_count; i++)
         sharings *= 7;
-    unsigned step = sharings > 17000 ? sharings / 5000 | 1 : 1; // of five operations all, of more a sample
+    // Exhaustive up to five operations, sampled beyond
+    unsigned step = sharings > 17000 ? sharings / 5000 | 1 : 1;
     for (unsigned sharing = 0; sharing < sharings; sharing += step)
-        share_out(sharing, expected);
+        check_distribution(sharing, expected);
 }
 
-// Checks both laws and hands out the job as it came to be.
-static struct table_job *settle(struct table *table)
+// Checks convergence under every order and distribution, and returns the resulting job.
+static struct table_job *converge(struct table *table)
 {
     struct hash expected = base_digest(table);
     every_order_gives(&expected);
@@ -319,7 +320,7 @@ static void two_edits_of_one_version(void **state)
     struct record_id winner = define(&fx.bob, "job", 1, 2, 11);
     pause_job(&fx.alice, 1, 5);
     define(&fx.bob, "other", 1, 1, 3);
-    struct table_job *job = settle(&table);
+    struct table_job *job = converge(&table);
     assert_true(hash_equal(&job->active->id.hash, &winner.hash));
     assert_int_equal(job->conflict_count, 1);
     assert_true(table_job_is_paused(job, SUPPORT_WALL_MS));
@@ -334,14 +335,14 @@ static void a_resume_of_an_older_pause_leaves_the_newer_one(void **state)
     const struct record_id *older = pause_job(&fx.alice, 1, 5);
     const struct record_id *newer = pause_job(&fx.bob, 1, 20);
     resume(&fx.bob, older, 10);
-    resume(&fx.alice, older, 30); // the same one twice
-    struct table_job *job = settle(&table);
+    resume(&fx.alice, older, 30); // lifts the same pause a second time
+    struct table_job *job = converge(&table);
     assert_int_equal(job->open_pause_count, 1);
     assert_true(hash_equal(&table_job_next_pause(job, NULL)->id.hash, &newer->hash));
     table_deinit(&table);
 }
 
-static void a_delete_against_edits_of_its_life(void **state)
+static void delete_against_concurrent_edits(void **state)
 {
     (void)state;
     struct table table;
@@ -351,13 +352,13 @@ static void a_delete_against_edits_of_its_life(void **state)
     define(&fx.alice, "job", 1, 2, 20);
     const struct record_id *pause = pause_job(&fx.alice, 1, 21);
     resume(&fx.alice, pause, 22);
-    struct table_job *job = settle(&table);
+    struct table_job *job = converge(&table);
     assert_int_equal(job->life, 2);
     assert_null(job->active);
     table_deinit(&table);
 }
 
-static void a_job_that_is_deleted_and_made_again(void **state)
+static void deleted_and_recreated_job(void **state)
 {
     (void)state;
     struct table table;
@@ -367,14 +368,14 @@ static void a_job_that_is_deleted_and_made_again(void **state)
     struct record_id again = define(&fx.bob, "job", 3, 1, 20);
     define(&fx.alice, "job", 1, 8, 30);
     pause_job(&fx.bob, 3, 40);
-    struct table_job *job = settle(&table);
+    struct table_job *job = converge(&table);
     assert_int_equal(job->life, 3);
     assert_true(hash_equal(&job->active->id.hash, &again.hash));
     assert_int_equal(job->open_pause_count, 1);
     table_deinit(&table);
 }
 
-static void a_revoked_signer_s_edits(void **state)
+static void edits_by_revoked_signer(void **state)
 {
     (void)state;
     struct table table;
@@ -384,41 +385,41 @@ static void a_revoked_signer_s_edits(void **state)
     define(&fx.bob, "other", 1, 1, 3);
     define(&fx.alice, "other", 1, 2, REVOKED_MS + 20);
     revoke(SUPPORT_ALICE);
-    struct table_job *job = settle(&table);
+    struct table_job *job = converge(&table);
     assert_true(hash_equal(&job->active->id.hash, &early.hash));
     assert_int_equal(table_job_permission(job), PERMISSION_REVOKED);
     assert_true(table_job_is_runnable(table_find_job(&table, "main", "other")));
     table_deinit(&table);
 }
 
-static void a_revoked_signer_s_pauses_and_resumes(void **state)
+static void pauses_and_resumes_by_revoked_signer(void **state)
 {
     (void)state;
     struct table table;
     define(&fx.bob, "job", 1, 1, 0);
     const struct record_id *first = pause_job(&fx.bob, 1, 10), *second = pause_job(&fx.bob, 1, 20);
-    resume(&fx.alice, first, 30);               // counts
-    resume(&fx.alice, second, REVOKED_MS + 10); // void
-    pause_job(&fx.alice, 1, REVOKED_MS + 20);   // void
+    resume(&fx.alice, first, 30);               // stays valid
+    resume(&fx.alice, second, REVOKED_MS + 10); // invalidated by the revocation
+    pause_job(&fx.alice, 1, REVOKED_MS + 20);   // invalidated by the revocation
     revoke(SUPPORT_ALICE);
-    struct table_job *job = settle(&table);
+    struct table_job *job = converge(&table);
     assert_int_equal(job->open_pause_count, 1);
     table_deinit(&table);
 }
 
-static void a_revoked_signer_s_deletes_and_recreations(void **state)
+static void deletes_and_recreations_by_revoked_signer(void **state)
 {
     (void)state;
     struct table table;
     define(&fx.bob, "job", 1, 1, 0);
-    delete (&fx.alice, 2, 10);                       // stays
-    define(&fx.alice, "job", 3, 1, REVOKED_MS + 20); // void
-    delete (&fx.alice, 4, REVOKED_MS + 20);          // void
+    delete (&fx.alice, 2, 10);                       // stays valid
+    define(&fx.alice, "job", 3, 1, REVOKED_MS + 20); // invalidated by the revocation
+    delete (&fx.alice, 4, REVOKED_MS + 20);          // invalidated by the revocation
     define(&fx.bob, "other", 1, 1, 3);
     put(support_order(&fx, &fx.alice, "other", 10));
-    put(support_order(&fx, &fx.alice, "other", REVOKED_MS + 30)); // void
+    put(support_order(&fx, &fx.alice, "other", REVOKED_MS + 30)); // invalidated by the revocation
     revoke(SUPPORT_ALICE);
-    struct table_job *job = settle(&table);
+    struct table_job *job = converge(&table);
     assert_int_equal(job->life, 2);
     const struct table_order *order = table_next_order(&table, NULL);
     assert_true(table_order_is_denied(order));
@@ -438,7 +439,7 @@ static void a_signer_whose_scope_narrows(void **state)
     change_authority(support_operator(SUPPORT_ALICE, &narrow));
     struct pause under_new_log = {
         .namespace_name = "main", .name = "job", .life = 1, .stamp = support_stamp(40)};
-    under_new_log.authority_number = authority_log_get_head(&later).number; // waits for the log
+    under_new_log.authority_number = authority_log_get_head(&later).number; // the record needs the newer log
     struct support_record record = {0};
     record.id = support_sign_pause(&fx.alice, &under_new_log, &record.envelope);
     put(record);
@@ -448,7 +449,7 @@ static void a_signer_whose_scope_narrows(void **state)
     record = (struct support_record){0};
     record.id = support_sign_definition(&fx.alice, &refused, &record.envelope);
     put(record);
-    struct table_job *job = settle(&table);
+    struct table_job *job = converge(&table);
     assert_true(hash_equal(&job->active->id.hash, &early.hash));
     assert_int_equal(table_job_permission(job), PERMISSION_NARROWED);
     assert_int_equal(job->open_pause_count, 2);
@@ -457,18 +458,18 @@ static void a_signer_whose_scope_narrows(void **state)
 
 // --- random sequences against an oracle --------------------------------------
 
-struct plain { // what the oracle knows of an operation
+struct plain { // the oracle's description of an operation
     enum table_record_kind kind;
     int signer, job;
     uint64_t life, version;
     int64_t at_ms;
-    size_t lifts; // the operation lifted
+    size_t lifts; // for a resume, the index of the pause that it lifts
 };
 
 enum { RANDOM_COUNT = 30, JOB_COUNT = 3 };
 
 static struct plain plains[OPERATION_COUNT_MAX];
-static bool is_revoked; // Alice, in this sequence
+static bool is_revoked; // Alice is revoked in this sequence
 
 static const char *job_name(int job)
 {
@@ -547,7 +548,7 @@ static bool oracle_beats(size_t a, size_t b)
     return memcmp(&operations[a].record.id, &operations[b].record.id, sizeof(struct record_id)) > 0;
 }
 
-// The operation that defines the job, or RANDOM_COUNT.
+// Returns the index of the job's winning definition, or RANDOM_COUNT if there is none.
 static size_t oracle_active(int job, uint64_t life)
 {
     size_t best = RANDOM_COUNT;
@@ -599,7 +600,7 @@ static void check_against_oracle(const struct table *table)
 
 static void deliver_shuffled(struct replica *replica, uint64_t *seed)
 {
-    size_t order[2 * OPERATION_COUNT_MAX], count = 2 * operation_count; // everything comes twice
+    size_t order[2 * OPERATION_COUNT_MAX], count = 2 * operation_count; // every operation is delivered twice
     for (size_t i = 0; i < count; i++)
         order[i] = i % operation_count;
     for (size_t i = count; i > 1; i--) {
@@ -608,7 +609,7 @@ static void deliver_shuffled(struct replica *replica, uint64_t *seed)
         order[j] = swap;
     }
     for (size_t i = 0; i < count; i++)
-        replica_take(replica, &operations[order[i]]);
+        replica_apply(replica, &operations[order[i]]);
 }
 
 static void random_sequence(uint64_t *seed)
@@ -656,11 +657,11 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(two_edits_of_one_version),
         TEST(a_resume_of_an_older_pause_leaves_the_newer_one),
-        TEST(a_delete_against_edits_of_its_life),
-        TEST(a_job_that_is_deleted_and_made_again),
-        TEST(a_revoked_signer_s_edits),
-        TEST(a_revoked_signer_s_pauses_and_resumes),
-        TEST(a_revoked_signer_s_deletes_and_recreations),
+        TEST(delete_against_concurrent_edits),
+        TEST(deleted_and_recreated_job),
+        TEST(edits_by_revoked_signer),
+        TEST(pauses_and_resumes_by_revoked_signer),
+        TEST(deletes_and_recreations_by_revoked_signer),
         TEST(a_signer_whose_scope_narrows),
         TEST(random_sequences_agree_with_the_oracle_in_any_order),
     };

@@ -1,4 +1,5 @@
-// test_tenure.c - epochs only rise: what was promised once binds whoever holds the job.
+// test_tenure.c - tests the ownership state of a job: epochs only increase, and a promise binds every later
+// owner.
 #include "node/core/job/tenure.h"
 
 #include <setjmp.h>
@@ -8,7 +9,7 @@
 
 static const struct node_id self = {{5}}, other = {{7}};
 
-static void each_take_is_above_all_that_was_promised(void **state)
+static void takeover_epoch_exceeds_all_promises(void **state)
 {
     (void)state;
     struct tenure tenure;
@@ -25,20 +26,21 @@ static void each_take_is_above_all_that_was_promised(void **state)
     assert_int_equal(tenure.epoch.number, 10);
 }
 
-static void what_is_lower_is_not_heard(void **state)
+static void lower_epoch_is_ignored(void **state)
 {
     (void)state;
     struct tenure tenure;
     tenure_begin(&tenure, &(struct ledger_epoch){4, other});
-    tenure_hear(&tenure, &(struct ledger_epoch){3, other});
-    tenure_hear(&tenure, &(struct ledger_epoch){4, self}); // of one number the higher node counts
+    tenure_observe(&tenure, &(struct ledger_epoch){3, other});
+    tenure_observe(&tenure,
+                   &(struct ledger_epoch){4, self}); // for equal epoch numbers the higher node id wins
     assert_memory_equal(&tenure.promised.node, &other, sizeof other);
     assert_int_equal(tenure.promised.number, 4);
-    tenure_hear(&tenure, &(struct ledger_epoch){5, self});
+    tenure_observe(&tenure, &(struct ledger_epoch){5, self});
     assert_int_equal(tenure.promised.number, 5);
 }
 
-static void what_an_expelled_node_was_promised_is_never_used_again(void **state)
+static void epoch_of_expelled_node_is_never_reused(void **state)
 {
     (void)state;
     struct tenure tenure;
@@ -49,7 +51,7 @@ static void what_an_expelled_node_was_promised_is_never_used_again(void **state)
     assert_int_equal(tenure.epoch.number, 6);
 }
 
-static void the_last_number_there_is_does_not_wrap(void **state)
+static void maximum_epoch_does_not_wrap(void **state)
 {
     (void)state;
     struct tenure tenure;
@@ -58,7 +60,7 @@ static void the_last_number_there_is_does_not_wrap(void **state)
     assert_true(tenure.epoch.number == UINT64_MAX);
 }
 
-static void a_node_that_sees_to_its_own_goes_above_its_boots(void **state)
+static void per_node_epoch_is_at_least_the_generation(void **state)
 {
     (void)state;
     struct tenure tenure;
@@ -74,11 +76,11 @@ static void a_node_that_sees_to_its_own_goes_above_its_boots(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(each_take_is_above_all_that_was_promised),
-        cmocka_unit_test(what_is_lower_is_not_heard),
-        cmocka_unit_test(what_an_expelled_node_was_promised_is_never_used_again),
-        cmocka_unit_test(the_last_number_there_is_does_not_wrap),
-        cmocka_unit_test(a_node_that_sees_to_its_own_goes_above_its_boots),
+        cmocka_unit_test(takeover_epoch_exceeds_all_promises),
+        cmocka_unit_test(lower_epoch_is_ignored),
+        cmocka_unit_test(epoch_of_expelled_node_is_never_reused),
+        cmocka_unit_test(maximum_epoch_does_not_wrap),
+        cmocka_unit_test(per_node_epoch_is_at_least_the_generation),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

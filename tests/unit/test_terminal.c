@@ -1,4 +1,4 @@
-// test_terminal.c - nothing that comes from elsewhere can move a cursor, hide text or break a table.
+// test_terminal.c - tests that untrusted text cannot move the cursor, hide text or break a table.
 #include "node/cli/output/grid.h"
 #include "node/cli/output/terminal.h"
 
@@ -32,7 +32,7 @@ static void control_characters_become_visible(void **state)
     check_escape("bell\a back\b del\x7f", "bell\\x07 back\\x08 del\\x7f");
     check_escape("\xc2\x9b"
                  "31m",
-                 "\\x9b31m"); // the one-character form of ESC [
+                 "\\x9b31m"); // CSI, the single-character form of ESC [
 }
 
 static void text_cannot_be_reordered_or_hidden(void **state)
@@ -52,13 +52,13 @@ static void invalid_utf8_is_shown_byte_by_byte(void **state)
 {
     (void)state;
     check_escape("a\xff\xfe", "a\\xff\\xfe");
-    check_escape("\xc0\xaf", "\\xc0\\xaf");          // an overlong slash
-    check_escape("\xed\xa0\x80", "\\xed\\xa0\\x80"); // half of a surrogate pair
+    check_escape("\xc0\xaf", "\\xc0\\xaf");          // overlong encoding of a slash
+    check_escape("\xed\xa0\x80", "\\xed\\xa0\\x80"); // an unpaired surrogate
     check_escape("\xf5\x80\x80\x80", "\\xf5\\x80\\x80\\x80");
     check_escape("cut \xe4\xb8", "cut \\xe4\\xb8");
 }
 
-static void output_keeps_its_lines(void **state)
+static void multi_line_mode_keeps_newlines_and_tabs(void **state)
 {
     (void)state;
     struct buffer out = {0};
@@ -68,13 +68,13 @@ static void output_keeps_its_lines(void **state)
     buffer_deinit(&out);
 }
 
-static void widths_are_what_a_terminal_draws(void **state)
+static void widths_match_terminal_columns(void **state)
 {
     (void)state;
     assert_int_equal(terminal_width("abc"), 3);
     assert_int_equal(terminal_width("Grüße"), 5);
     assert_int_equal(terminal_width("世界"), 4);
-    assert_int_equal(terminal_width("e\xcc\x81"), 1); // e and a combining accent
+    assert_int_equal(terminal_width("e\xcc\x81"), 1); // e followed by a combining accent
     assert_int_equal(terminal_width("🎉"), 2);
     assert_int_equal(terminal_width("한국어"), 6);
 }
@@ -120,8 +120,8 @@ int main(void)
         cmocka_unit_test(control_characters_become_visible),
         cmocka_unit_test(text_cannot_be_reordered_or_hidden),
         cmocka_unit_test(invalid_utf8_is_shown_byte_by_byte),
-        cmocka_unit_test(output_keeps_its_lines),
-        cmocka_unit_test(widths_are_what_a_terminal_draws),
+        cmocka_unit_test(multi_line_mode_keeps_newlines_and_tabs),
+        cmocka_unit_test(widths_match_terminal_columns),
         cmocka_unit_test(a_file_has_no_colour),
         cmocka_unit_test(columns_line_up_whatever_is_in_them),
     };

@@ -52,7 +52,7 @@ static void the_wall_deadline_is_never_early(void **state)
     }
 }
 
-static void a_deadline_in_the_past_comes_at_once(void **state)
+static void past_deadline_fires_immediately(void **state)
 {
     (void)state;
     timer_set(&timer, 0, INT64_MAX);
@@ -61,19 +61,19 @@ static void a_deadline_in_the_past_comes_at_once(void **state)
     support_feed_run(&feed, EVENT_DEADLINE, 2);
 }
 
-static void a_deadline_comes_once_and_again_only_when_set_again(void **state)
+static void deadline_fires_once_per_set(void **state)
 {
     (void)state;
     timer_set(&timer, 1, INT64_MAX);
     support_feed_run(&feed, EVENT_DEADLINE, 1);
     for (int turn = 0; turn < 5; turn++)
-        support_feed_turn(&feed);
+        support_feed_poll(&feed);
     assert_int_equal(feed.count, 1);
     timer_set(&timer, 1, INT64_MAX);
     support_feed_run(&feed, EVENT_DEADLINE, 2);
 }
 
-static void a_deadline_moved_away_does_not_come(void **state)
+static void replaced_deadline_does_not_fire(void **state)
 {
     (void)state;
     timer_set(&timer, clock_now_ms() + 1, clock_wall_ms() + 1);
@@ -95,25 +95,26 @@ static void an_offset_of_the_clock_is_taken_into_account(void **state)
     unsetenv("KATYDID_CLOCK_OFFSET_MS");
 }
 
-// Setting the clock to what it says is a step all the same. It is the whole machine's clock, so this
-// runs only where somebody asks for it.
+// Setting the clock to its current value still counts as a step. This affects the whole machine, so the test
+// is opt-in.
 static void a_clock_that_is_set_wakes_the_core(void **state)
 {
     (void)state;
     struct timespec now;
     if (!getenv("KATYDID_TEST_SETS_CLOCK")) {
-        print_message("not without $KATYDID_TEST_SETS_CLOCK\n");
+        print_message("set $KATYDID_TEST_SETS_CLOCK to run this test\n");
         skip();
     }
     timer_set(&timer, UINT64_MAX, clock_wall_ms() + 3600 * 1000);
-    support_feed_turn(&feed);
+    support_feed_poll(&feed);
     assert_int_equal(feed.count, 0);
     clock_gettime(CLOCK_REALTIME, &now);
     assert_int_equal(clock_settime(CLOCK_REALTIME, &now), 0);
     support_feed_run(&feed, EVENT_DEADLINE, 1);
     clock_gettime(CLOCK_REALTIME, &now);
     assert_int_equal(clock_settime(CLOCK_REALTIME, &now), 0);
-    timer_set(&timer, UINT64_MAX, clock_wall_ms() + 7200 * 1000); // set again before the loop has looked
+    // re-armed before the loop saw the clock change
+    timer_set(&timer, UINT64_MAX, clock_wall_ms() + 7200 * 1000);
     support_feed_run(&feed, EVENT_DEADLINE, 2);
 }
 
@@ -121,12 +122,9 @@ int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
     const struct CMUnitTest tests[] = {
-        TEST(the_monotonic_deadline_is_never_early),
-        TEST(the_wall_deadline_is_never_early),
-        TEST(a_deadline_in_the_past_comes_at_once),
-        TEST(a_deadline_comes_once_and_again_only_when_set_again),
-        TEST(a_deadline_moved_away_does_not_come),
-        TEST(an_offset_of_the_clock_is_taken_into_account),
+        TEST(the_monotonic_deadline_is_never_early), TEST(the_wall_deadline_is_never_early),
+        TEST(past_deadline_fires_immediately),       TEST(deadline_fires_once_per_set),
+        TEST(replaced_deadline_does_not_fire),       TEST(an_offset_of_the_clock_is_taken_into_account),
         TEST(a_clock_that_is_set_wakes_the_core),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,4 +1,4 @@
-// test_timers.c - the heap of what is due, against a plain search through everything.
+// test_timers.c - tests the timer heap against a linear search.
 #include "gossip/random.h"
 #include "gossip/timers.h"
 
@@ -19,7 +19,7 @@ static const struct timers_entry *earliest(const struct timers_entry *entries, s
     return first;
 }
 
-static void the_first_is_the_earliest_whatever_was_set_moved_and_removed(void **state)
+static void heap_returns_the_earliest_after_random_operations(void **state)
 {
     (void)state;
     static const uint8_t seed[RANDOM_SEED_SIZE] = {3};
@@ -56,7 +56,7 @@ static void equal_times_come_in_the_order_they_were_set(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(the_first_is_the_earliest_whatever_was_set_moved_and_removed),
+        cmocka_unit_test(heap_returns_the_earliest_after_random_operations),
         cmocka_unit_test(equal_times_come_in_the_order_they_were_set),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

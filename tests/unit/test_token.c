@@ -1,4 +1,4 @@
-// test_token.c - join tokens as people handle them: typed, wrapped, cut, pasted twice.
+// test_token.c - invite tokens that were retyped, wrapped, truncated or pasted twice.
 #include "proto/stream.h"
 #include "proto/token.h"
 
@@ -80,7 +80,7 @@ static void every_number_of_addresses_fits(void **state)
     }
 }
 
-// So that a token printed by one release is read by the next.
+// A token printed by one release must be readable by the next.
 static void the_text_form_does_not_change(void **state)
 {
     (void)state;
@@ -119,7 +119,7 @@ static void case_and_white_space_do_not_matter(void **state)
     buffer_deinit(&typed);
 }
 
-static void a_bad_character_is_pointed_at(void **state)
+static void bad_character_position_is_reported(void **state)
 {
     (void)state;
     static const uint8_t bad[] = {'u', 'U', '=', '-', '!', 0, 0xff};
@@ -136,7 +136,7 @@ static void a_bad_character_is_pointed_at(void **state)
     buffer_deinit(&text);
 }
 
-static void every_cut_is_called_one(void **state)
+static void every_truncation_is_reported_as_truncation(void **state)
 {
     (void)state;
     struct token token = sample();
@@ -205,11 +205,11 @@ static void one_wrong_letter_anywhere_is_noticed_and_nothing_is_returned(void **
     (void)state;
     struct token token = sample();
     expect_every_typo_noticed(&token);
-    token.address_count = 1; // here the last letter has bits to spare
+    token.address_count = 1; // with one address, the last character has unused bits
     expect_every_typo_noticed(&token);
 }
 
-// The bytes of a token with a checksum that holds, as a program other than this one would make it.
+// Adds a valid checksum to arbitrary contents, encodes them, and returns the outcome of decoding.
 static int outcome_of_contents(const struct buffer *contents)
 {
     static const char alphabet[] = "0123456789abcdefghjkmnpqrstvwxyz";
@@ -247,7 +247,7 @@ static struct buffer contents_with(uint8_t version, uint8_t address_count, uint8
     return contents;
 }
 
-static void a_whole_token_of_another_make_is_told_apart_from_a_typo(void **state)
+static void invalid_contents_are_distinguished_from_a_typo(void **state)
 {
     (void)state;
     static const struct {
@@ -293,12 +293,12 @@ int main(void)
         cmocka_unit_test(every_number_of_addresses_fits),
         cmocka_unit_test(the_text_form_does_not_change),
         cmocka_unit_test(case_and_white_space_do_not_matter),
-        cmocka_unit_test(a_bad_character_is_pointed_at),
-        cmocka_unit_test(every_cut_is_called_one),
+        cmocka_unit_test(bad_character_position_is_reported),
+        cmocka_unit_test(every_truncation_is_reported_as_truncation),
         cmocka_unit_test(a_token_pasted_twice_is_too_long),
         cmocka_unit_test(a_letter_too_many_is_noticed),
         cmocka_unit_test(one_wrong_letter_anywhere_is_noticed_and_nothing_is_returned),
-        cmocka_unit_test(a_whole_token_of_another_make_is_told_apart_from_a_typo),
+        cmocka_unit_test(invalid_contents_are_distinguished_from_a_typo),
         cmocka_unit_test(a_tag_depends_on_the_fleet_and_the_key),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,4 +1,4 @@
-// test_tree.c - the ordered set against a plain array, and fingerprints of sets.
+// test_tree.c - the AVL tree, checked against a plain array, and set fingerprints.
 #include "crdt/fingerprint.h"
 #include "crdt/tree.h"
 #include "tests/unit/support_records.h"
@@ -13,7 +13,7 @@
 enum { KEY_COUNT = 400 };
 
 struct thing {
-    struct tree_node node; // first
+    struct tree_node node; // must be the first member
     int key;
     bool is_in;
 };
@@ -23,7 +23,7 @@ static int compare(const struct tree_node *node, const void *key)
     return ((const struct thing *)(const void *)node)->key - *(const int *)key;
 }
 
-// Checks order and balance below a node; returns its height.
+// Asserts that the subtree is balanced and returns its height.
 static int height_of(const struct tree_node *node)
 {
     if (!node)
@@ -71,11 +71,11 @@ static void a_tree_is_an_ordered_set(void **state)
             check(&tree, things);
     }
     while (tree.count) {
-        struct thing *thing = (struct thing *)(void *)tree_take_any(&tree);
+        struct thing *thing = (struct thing *)(void *)tree_pop_any(&tree);
         assert_true(thing->is_in);
         thing->is_in = false;
     }
-    assert_null(tree_take_any(&tree));
+    assert_null(tree_pop_any(&tree));
 }
 
 static void growing_in_order_stays_balanced(void **state)
@@ -96,7 +96,7 @@ static void growing_in_order_stays_balanced(void **state)
     assert_ptr_equal(tree_find_after(&tree, &absent), &things[0].node);
 }
 
-static void a_fingerprint_forgets_order_and_what_was_removed(void **state)
+static void fingerprint_ignores_order_and_supports_removal(void **state)
 {
     (void)state;
     uint64_t seed = 7;
@@ -104,7 +104,8 @@ static void a_fingerprint_forgets_order_and_what_was_removed(void **state)
     struct fingerprint forwards = {0}, backwards = {0}, empty = {0};
     for (size_t i = 0; i < COUNT_OF(ids); i++) {
         for (size_t k = 0; k < sizeof ids[i].b; k++)
-            ids[i].b[k] = i % 5 ? (uint8_t)support_random(&seed) : 0xff; // carries all the way
+            // all-ones ids exercise carry propagation
+            ids[i].b[k] = i % 5 ? (uint8_t)support_random(&seed) : 0xff;
         fingerprint_add(&forwards, &ids[i]);
     }
     for (size_t i = COUNT_OF(ids); i-- > 0;)
@@ -125,7 +126,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_tree_is_an_ordered_set),
         cmocka_unit_test(growing_in_order_stays_balanced),
-        cmocka_unit_test(a_fingerprint_forgets_order_and_what_was_removed),
+        cmocka_unit_test(fingerprint_ignores_order_and_supports_removal),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

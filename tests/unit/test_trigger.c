@@ -1,4 +1,5 @@
-// test_trigger.c - one front door for all kinds: next, is due, period, counting.
+// test_trigger.c - tests the common interface of all trigger kinds: next due time, due check, period and
+// counting.
 #include "node/core/calendar/trigger.h"
 #include "node/core/calendar/trigger_error.h"
 #include "node/core/calendar/zone.h"
@@ -44,7 +45,7 @@ static struct trigger *at_of(const int64_t *instants_ms, size_t count)
         zone_utc());
 }
 
-// Walking, asking and counting have to tell one story.
+// Asserts that trigger_next, trigger_is_due and trigger_count_between agree for the next `steps` due times.
 static void assert_consistent(const struct trigger *trigger, int64_t from_ms, size_t steps)
 {
     int64_t at_ms = from_ms, due_ms, last_ms;
@@ -64,7 +65,7 @@ static void assert_consistent(const struct trigger *trigger, int64_t from_ms, si
     }
 }
 
-static void every_kind_answers_alike(void **state)
+static void queries_are_consistent_for_every_kind(void **state)
 {
     (void)state;
     static const int64_t instants[] = {1806197400001, 1806197500000, 1906197400000};
@@ -79,7 +80,8 @@ static void every_kind_answers_alike(void **state)
     };
     for (size_t i = 0; i < COUNT_OF(triggers); i++) {
         assert_consistent(triggers[i], start_ms - 40 * hour_ms, 30);
-        assert_consistent(triggers[i], start_ms + 5160 * hour_ms, 30); // around the end of summer time
+        // Around the end of daylight saving time
+        assert_consistent(triggers[i], start_ms + 5160 * hour_ms, 30);
         trigger_free(triggers[i]);
     }
     zone_free(berlin);
@@ -96,7 +98,8 @@ static void a_year_of_seconds_is_counted_at_once(void **state)
             365 * 24 * 3600);
         assert_int_equal(trigger_count_between(triggers[i], start_ms, start_ms + year_ms, 1000000, &last_ms),
                          1000000);
-        assert_int_equal(last_ms / 1000, start_ms / 1000 + 1000000 - (i == 1)); // 250 ms past the full second
+        // The interval trigger is anchored 250 ms after the second
+        assert_int_equal(last_ms / 1000, start_ms / 1000 + 1000000 - (i == 1));
         assert_int_equal(trigger_count_between(triggers[i], start_ms, start_ms + year_ms, 0, &last_ms), 0);
         assert_int_equal(trigger_count_between(triggers[i], start_ms, start_ms, 5, &last_ms), 0);
         assert_true(trigger_count_between(triggers[i], INT64_MIN, INT64_MAX, UINT64_MAX, &last_ms) >
@@ -106,7 +109,7 @@ static void a_year_of_seconds_is_counted_at_once(void **state)
     }
 }
 
-static void the_period_is_the_usual_distance(void **state)
+static void period_is_the_typical_interval(void **state)
 {
     (void)state;
     struct trigger *daily = cron_of("30 2 * * *", zone_utc()), *quarter = cron_of("*/15 * * * *", zone_utc());
@@ -127,7 +130,7 @@ static void the_period_is_the_usual_distance(void **state)
     trigger_free(two);
 }
 
-static void what_cannot_be_compiled_is_refused_with_the_reason(void **state)
+static void invalid_trigger_is_rejected_with_a_reason(void **state)
 {
     (void)state;
     struct trigger *trigger = NULL;
@@ -149,7 +152,7 @@ static void what_cannot_be_compiled_is_refused_with_the_reason(void **state)
     trigger_free(NULL);
 }
 
-static void the_kinds_are_those_of_a_definition(void **state)
+static void kind_values_match_the_definition_enum(void **state)
 {
     (void)state;
     assert_int_equal(TRIGGER_CRON, DEFINITION_CRON);
@@ -160,11 +163,11 @@ static void the_kinds_are_those_of_a_definition(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(every_kind_answers_alike),
+        cmocka_unit_test(queries_are_consistent_for_every_kind),
         cmocka_unit_test(a_year_of_seconds_is_counted_at_once),
-        cmocka_unit_test(the_period_is_the_usual_distance),
-        cmocka_unit_test(what_cannot_be_compiled_is_refused_with_the_reason),
-        cmocka_unit_test(the_kinds_are_those_of_a_definition),
+        cmocka_unit_test(period_is_the_typical_interval),
+        cmocka_unit_test(invalid_trigger_is_rejected_with_a_reason),
+        cmocka_unit_test(kind_values_match_the_definition_enum),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

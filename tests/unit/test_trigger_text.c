@@ -1,4 +1,4 @@
-// test_trigger_text.c - triggers are named in the words they were written with.
+// test_trigger_text.c - tests that triggers are described in the same terms as in a job file.
 #include "node/core/calendar/text/trigger_text.h"
 
 #include <setjmp.h>
@@ -14,7 +14,7 @@ static void assert_words(struct definition_trigger trigger, const char *expected
     assert_string_equal(text, expected);
 }
 
-static void each_kind_has_its_words(void **state)
+static void each_kind_has_a_description(void **state)
 {
     (void)state;
     static const int64_t INSTANTS[] = {1790000000123, 1790000001000};
@@ -66,7 +66,7 @@ static void a_long_path_is_cut_between_characters(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(each_kind_has_its_words),
+        cmocka_unit_test(each_kind_has_a_description),
         cmocka_unit_test(a_long_path_is_cut_between_characters),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

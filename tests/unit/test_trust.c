@@ -1,5 +1,5 @@
-// test_trust.c - whole commands against an agent that lies: what no pinned key signed is neither shown nor
-// edited.
+// test_trust.c - runs CLI commands against a malicious agent. Records that no pinned key signed must be
+// neither shown nor edited.
 #include "tests/unit/support_world.h"
 
 #include "node/cli/agent/sign.h"
@@ -14,7 +14,7 @@
 
 #include <cmocka.h>
 
-static void an_honest_agent_is_believed(void **state)
+static void honest_agent_is_trusted(void **state)
 {
     struct support_world *world = *state;
     assert_int_equal(support_world_run(world, "show tick"), COMMAND_DONE);
@@ -29,7 +29,7 @@ static void an_honest_agent_is_believed(void **state)
     buffer_deinit(&put);
 }
 
-static void a_changed_definition_is_not_shown(void **state)
+static void tampered_definition_is_not_shown(void **state)
 {
     struct support_world *world = *state;
     struct buffer *definition = &world->agent.definition;
@@ -41,7 +41,7 @@ static void a_changed_definition_is_not_shown(void **state)
     assert_int_equal(support_world_run(world, "show tick"), COMMAND_DONE);
 }
 
-static void a_definition_of_a_stranger_is_not_shown(void **state)
+static void definition_by_unknown_signer_is_not_shown(void **state)
 {
     struct support_world *world = *state;
     support_world_definition(&world->stranger, "tick", &world->agent.definition);
@@ -56,7 +56,7 @@ static void a_definition_of_a_stranger_is_not_shown(void **state)
     buffer_deinit(&put);
 }
 
-static void another_jobs_definition_is_not_taken_for_this_one(void **state)
+static void definition_of_another_job_is_rejected(void **state)
 {
     struct support_world *world = *state;
     support_world_definition(&world->operator_, "tock", &world->agent.definition);
@@ -93,7 +93,8 @@ static void a_resume_names_the_pauses_it_has_seen(void **state)
     struct pause resume;
     struct hash id = support_world_pause(&world->operator_, "tick", &world->agent.pause);
     assert_int_equal(support_world_run(world, "show tick"), COMMAND_DONE);
-    assert_int_equal(support_world_run(world, "run tick"), COMMAND_FAILED); // it is paused
+    // Refused because the job is paused
+    assert_int_equal(support_world_run(world, "run tick"), COMMAND_FAILED);
     assert_int_equal(support_world_run(world, "resume tick"), COMMAND_DONE);
     struct buffer put = support_world_take_put(world);
     assert_int_equal(envelope_parse(buffer_view(&put), &envelope), 0);
@@ -104,7 +105,7 @@ static void a_resume_names_the_pauses_it_has_seen(void **state)
     buffer_deinit(&put);
 }
 
-static void a_pause_nobody_may_have_signed_is_not_lifted(void **state)
+static void invalid_pause_is_not_lifted(void **state)
 {
     struct support_world *world = *state;
     support_world_pause(&world->stranger, "tick", &world->agent.pause);
@@ -116,7 +117,7 @@ static void a_pause_nobody_may_have_signed_is_not_lifted(void **state)
     buffer_deinit(&put);
 }
 
-static void another_fleet_is_not_believed(void **state)
+static void agent_of_another_fleet_is_rejected(void **state)
 {
     struct support_world *world = *state;
     buffer_clear(&world->agent.authority[0]);
@@ -128,7 +129,7 @@ static void another_fleet_is_not_believed(void **state)
     assert_int_equal(support_world_run(world, "pause tick"), COMMAND_FAILED);
 }
 
-static void an_agent_without_genesis_is_not_believed(void **state)
+static void agent_without_genesis_is_rejected(void **state)
 {
     struct support_world *world = *state;
     world->agent.authority_count = 0;
@@ -138,18 +139,18 @@ static void an_agent_without_genesis_is_not_believed(void **state)
 static void an_authority_log_cannot_grow_shorter(void **state)
 {
     struct support_world *world = *state;
-    assert_int_equal(support_world_run(world, "jobs"), COMMAND_DONE); // entry 1 has been seen now
+    assert_int_equal(support_world_run(world, "jobs"), COMMAND_DONE); // the CLI has now seen entry 1
     world->agent.authority_count = 1;
     support_world_definition(&world->operator_, "tick", &world->agent.definition);
     assert_int_equal(support_world_run(world, "jobs"), COMMAND_FAILED);
     world->agent.authority_count = 2;
     assert_int_equal(support_world_run(world, "jobs"), COMMAND_DONE);
     buffer_clear(&world->agent.authority[1]);
-    support_world_operator(world, &world->stranger, "*", &world->agent.authority[1]); // another entry 1
+    support_world_operator(world, &world->stranger, "*", &world->agent.authority[1]); // a conflicting entry 1
     assert_int_equal(support_world_run(world, "key list"), COMMAND_FAILED);
 }
 
-static void a_forged_authority_entry_is_not_believed(void **state)
+static void forged_authority_entry_is_rejected(void **state)
 {
     struct support_world *world = *state;
     struct keystore_key root = world->root;
@@ -192,7 +193,7 @@ static void a_stamp_is_above_what_the_agent_has_seen(void **state)
     buffer_deinit(&put);
 }
 
-static void a_new_job_is_signed_whole(void **state)
+static void new_job_is_signed_with_all_its_options(void **state)
 {
     struct support_world *world = *state;
     struct envelope envelope;
@@ -249,7 +250,7 @@ static void bad_options_of_add_are_usage_errors(void **state)
     };
     for (size_t i = 0; i < COUNT_OF(LINES); i++) {
         if (support_world_run(world, LINES[i]) != COMMAND_USAGE)
-            fail_msg("taken: %s", LINES[i]);
+            fail_msg("unexpectedly accepted: %s", LINES[i]);
     }
 }
 
@@ -269,10 +270,10 @@ static void without_an_operator_key_nothing_is_signed(void **state)
     snprintf(path, sizeof path, "%s/%s", world->keys, KEYSTORE_OPERATOR_FILE);
     assert_int_equal(rename(path, world->pipe), 0);
     assert_int_equal(support_world_run(world, "pause tick"), COMMAND_FAILED);
-    assert_int_equal(support_world_run(world, "show tick"), COMMAND_DONE); // looking needs no key
+    assert_int_equal(support_world_run(world, "show tick"), COMMAND_DONE); // read-only commands need no key
 }
 
-static void an_agent_that_hangs_up_is_said(void **state)
+static void agent_closing_the_connection_is_an_error(void **state)
 {
     struct support_world *world = *state;
     world->agent.is_silent = true;
@@ -282,35 +283,35 @@ static void an_agent_that_hangs_up_is_said(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(an_honest_agent_is_believed, support_world_set_up,
+        cmocka_unit_test_setup_teardown(honest_agent_is_trusted, support_world_set_up,
                                         support_world_tear_down),
-        cmocka_unit_test_setup_teardown(a_changed_definition_is_not_shown, support_world_set_up,
+        cmocka_unit_test_setup_teardown(tampered_definition_is_not_shown, support_world_set_up,
                                         support_world_tear_down),
-        cmocka_unit_test_setup_teardown(a_definition_of_a_stranger_is_not_shown, support_world_set_up,
+        cmocka_unit_test_setup_teardown(definition_by_unknown_signer_is_not_shown, support_world_set_up,
                                         support_world_tear_down),
-        cmocka_unit_test_setup_teardown(another_jobs_definition_is_not_taken_for_this_one,
-                                        support_world_set_up, support_world_tear_down),
+        cmocka_unit_test_setup_teardown(definition_of_another_job_is_rejected, support_world_set_up,
+                                        support_world_tear_down),
         cmocka_unit_test_setup_teardown(a_definition_out_of_its_signers_scope_is_not_shown,
                                         support_world_set_up, support_world_tear_down),
         cmocka_unit_test_setup_teardown(a_conflict_is_shown_only_when_an_operator_signed_it,
                                         support_world_set_up, support_world_tear_down),
         cmocka_unit_test_setup_teardown(a_resume_names_the_pauses_it_has_seen, support_world_set_up,
                                         support_world_tear_down),
-        cmocka_unit_test_setup_teardown(a_pause_nobody_may_have_signed_is_not_lifted, support_world_set_up,
+        cmocka_unit_test_setup_teardown(invalid_pause_is_not_lifted, support_world_set_up,
                                         support_world_tear_down),
-        cmocka_unit_test_setup_teardown(another_fleet_is_not_believed, support_world_set_up,
+        cmocka_unit_test_setup_teardown(agent_of_another_fleet_is_rejected, support_world_set_up,
                                         support_world_tear_down),
-        cmocka_unit_test_setup_teardown(an_agent_without_genesis_is_not_believed, support_world_set_up,
+        cmocka_unit_test_setup_teardown(agent_without_genesis_is_rejected, support_world_set_up,
                                         support_world_tear_down),
         cmocka_unit_test_setup_teardown(an_authority_log_cannot_grow_shorter, support_world_set_up,
                                         support_world_tear_down),
-        cmocka_unit_test_setup_teardown(a_forged_authority_entry_is_not_believed, support_world_set_up,
+        cmocka_unit_test_setup_teardown(forged_authority_entry_is_rejected, support_world_set_up,
                                         support_world_tear_down),
         cmocka_unit_test_setup_teardown(nothing_is_signed_when_the_clocks_are_apart, support_world_set_up,
                                         support_world_tear_down),
         cmocka_unit_test_setup_teardown(a_stamp_is_above_what_the_agent_has_seen, support_world_set_up,
                                         support_world_tear_down),
-        cmocka_unit_test_setup_teardown(a_new_job_is_signed_whole, support_world_set_up,
+        cmocka_unit_test_setup_teardown(new_job_is_signed_with_all_its_options, support_world_set_up,
                                         support_world_tear_down),
         cmocka_unit_test_setup_teardown(a_job_that_exists_is_not_added_again, support_world_set_up,
                                         support_world_tear_down),
@@ -320,7 +321,7 @@ int main(void)
                                         support_world_tear_down),
         cmocka_unit_test_setup_teardown(without_an_operator_key_nothing_is_signed, support_world_set_up,
                                         support_world_tear_down),
-        cmocka_unit_test_setup_teardown(an_agent_that_hangs_up_is_said, support_world_set_up,
+        cmocka_unit_test_setup_teardown(agent_closing_the_connection_is_an_error, support_world_set_up,
                                         support_world_tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

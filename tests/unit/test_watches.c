@@ -1,4 +1,4 @@
-// test_watches.c - the processes that watch files, as the runner looks after them.
+// test_watches.c - tests how the runner supervises its file watcher processes.
 #include "node/io/runner/watches.h"
 
 #include <setjmp.h>

@@ -1,4 +1,5 @@
-// test_zone.c - zone files, sound and hostile; clocks that jump; local times that do not exist or come twice.
+// test_zone.c - tests time zones: valid and malformed TZif files, transitions, and local times that are
+// skipped or repeated.
 #include "node/core/calendar/calendar.h"
 #include "node/core/calendar/zone.h"
 #include "node/core/calendar/zone_rule.h"
@@ -77,7 +78,7 @@ static void berlin_changes_twice_a_year(void **state)
     zone_free(zone);
 }
 
-static void a_gap_and_an_overlap_are_told_with_both_candidates(void **state)
+static void gap_and_overlap_return_both_candidates(void **state)
 {
     (void)state;
     struct zone *zone = zone_named("Europe/Berlin");
@@ -123,7 +124,7 @@ static void dublin_has_its_dst_in_winter_even_after_the_table(void **state)
     zone_free(zone);
 }
 
-static void kathmandu_casablanca_and_apia_did_odd_things(void **state)
+static void unusual_transitions_of_kathmandu_casablanca_and_apia(void **state)
 {
     (void)state;
     struct zone *zone = zone_named("Asia/Kathmandu");
@@ -134,7 +135,7 @@ static void kathmandu_casablanca_and_apia_did_odd_things(void **state)
     assert_int_equal(zone_offset_at(zone, seconds(2020, 5, 1, 0, 0)).utc_offset_s, 0);
     assert_int_equal(zone_offset_at(zone, seconds(2020, 7, 1, 0, 0)).utc_offset_s, 3600);
     zone_free(zone);
-    zone = zone_named("Pacific/Apia"); // 30 December 2011 was left out
+    zone = zone_named("Pacific/Apia"); // skipped 30 December 2011
     assert_int_equal(zone_local_at(zone, seconds(2011, 12, 29, 23, 59)).kind, ZONE_UNIQUE);
     assert_int_equal(zone_local_at(zone, seconds(2011, 12, 30, 12, 0)).kind, ZONE_GAP);
     assert_int_equal(zone_local_at(zone, seconds(2011, 12, 31, 0, 0)).kind, ZONE_UNIQUE);
@@ -151,7 +152,7 @@ static void utc_needs_no_file(void **state)
     zone_free((struct zone *)(uintptr_t)zone_utc());
 }
 
-// What must hold of every zone, however strange: the instant's own local time leads back to it.
+// Asserts an invariant of every zone: converting an instant to local time and back finds the same instant.
 static void assert_consistent(const struct zone *zone, int64_t unix_s)
 {
     struct zone_period period = zone_period_at(zone, unix_s);
@@ -182,7 +183,7 @@ static void assert_consistent_around_transitions(const struct zone *zone, int64_
     }
 }
 
-static void every_instant_is_found_again_by_its_local_time(void **state)
+static void instants_round_trip_through_local_time(void **state)
 {
     (void)state;
     for (size_t i = 0; i < COUNT_OF(some_zones); i++) {
@@ -203,14 +204,14 @@ static void going_forward_finds_the_same_period(void **state)
         for (int64_t ahead_s = 0; ahead_s < 3000000000; ahead_s = ahead_s * 2 + 1) {
             struct zone_period found = zone_period_forward(zone, &from, start_s + ahead_s);
             struct zone_period expected = zone_period_at(zone, start_s + ahead_s);
-            // With 32 bits there is padding after it.
+            // Compare only up to the last field, because 32-bit platforms add padding after it.
             assert_memory_equal(&found, &expected, offsetof(struct zone_period, index) + sizeof found.index);
         }
     }
     zone_free(zone);
 }
 
-static void absurd_times_are_answered(void **state)
+static void extreme_times_are_handled(void **state)
 {
     (void)state;
     struct zone *zone = zone_named("America/New_York");
@@ -231,7 +232,7 @@ static void a_file_cut_short_anywhere_is_refused(void **state)
         struct buffer file = {0};
         assert_true(support_zone_read(some_zones[i], &file));
         for (size_t size = 0; size < file.size; size++) {
-            // A copy of exactly that size, so that the sanitizer sees a read past its end.
+            // Copy exactly `size` bytes, so that the sanitizer detects a read past the end.
             void *cut = base_copy(file.data, size);
             struct zone *zone = NULL;
             int outcome = zone_decode(bytes_of(cut, size), &zone);
@@ -243,7 +244,7 @@ static void a_file_cut_short_anywhere_is_refused(void **state)
     }
 }
 
-static void flipped_bytes_give_an_outcome_or_a_zone_that_holds(void **state)
+static void corrupted_file_is_rejected_or_stays_consistent(void **state)
 {
     (void)state;
     static const uint8_t masks[] = {0x01, 0x80, 0xff};
@@ -280,8 +281,8 @@ struct made_zone {
     const int64_t *times;
     const uint8_t *indexes;
     uint32_t time_count;
-    int32_t offset_s; // of type 1; type 0 is UTC
-    uint8_t name_at;  // of type 1
+    int32_t offset_s; // UTC offset of local time type 1 (type 0 is UTC)
+    uint8_t name_at;  // index of the abbreviation of local time type 1
     const char *footer;
 };
 
@@ -328,7 +329,7 @@ static int outcome_of(struct made_zone made)
     return outcome;
 }
 
-static void the_first_version_has_only_its_table(void **state)
+static void version_1_file_has_only_a_transition_table(void **state)
 {
     (void)state;
     const int64_t times[] = {1000000, 2000000};
@@ -344,31 +345,32 @@ static void the_first_version_has_only_its_table(void **state)
     zone_free(zone);
 }
 
-static void contradictions_are_refused_by_name(void **state)
+static void inconsistent_files_get_specific_errors(void **state)
 {
     (void)state;
     const int64_t times[] = {1000000, 2000000}, falling[] = {2000000, 1000000};
     const uint8_t indexes[] = {1, 0}, wild[] = {1, 2};
-    const struct made_zone sound = {'2', 0, times, indexes, 2, 3600, 4, "\nUTC0\n"};
-    struct made_zone made = sound;
+    const struct made_zone valid = {'2', 0, times, indexes, 2, 3600, 4, "\nUTC0\n"};
+    struct made_zone made = valid;
     assert_int_equal(outcome_of(made), 0);
     made.times = falling;
     assert_int_equal(outcome_of(made), ZONE_MALFORMED);
-    made = sound, made.indexes = wild;
+    made = valid, made.indexes = wild;
     assert_int_equal(outcome_of(made), ZONE_MALFORMED);
-    made = sound, made.offset_s = ZONE_OFFSET_S_MAX;
+    made = valid, made.offset_s = ZONE_OFFSET_S_MAX;
     assert_int_equal(outcome_of(made), ZONE_MALFORMED);
-    made = sound, made.name_at = 8;
+    made = valid, made.name_at = 8;
     assert_int_equal(outcome_of(made), ZONE_MALFORMED);
-    made = sound, made.leap_count = 1;
+    made = valid, made.leap_count = 1;
     assert_int_equal(outcome_of(made), ZONE_LEAP_SECONDS);
-    made = sound, made.version = '1';
+    made = valid, made.version = '1';
     assert_int_equal(outcome_of(made), ZONE_NOT_TZIF);
-    made = sound, made.footer = "\nUTC0";
+    made = valid, made.footer = "\nUTC0";
     assert_int_equal(outcome_of(made), ZONE_TRUNCATED);
-    made = sound, made.footer = "\nCET-1CEST\n";
+    made = valid, made.footer = "\nCET-1CEST\n";
     assert_int_equal(outcome_of(made), ZONE_BAD_RULE);
-    made = sound, made.footer = "\n\n"; // says nothing about later times: the table's last offset stays
+    // An empty footer is valid: the last offset in the table stays in effect
+    made = valid, made.footer = "\n\n";
     assert_int_equal(outcome_of(made), 0);
 }
 
@@ -384,7 +386,7 @@ static void too_large_and_foreign_files_are_refused(void **state)
         assert_true(strlen(zone_outcome_text(outcome)) > 10);
 }
 
-static void a_zone_may_be_all_rule(void **state)
+static void zone_may_consist_of_only_a_footer_rule(void **state)
 {
     (void)state;
     struct made_zone made = {.version = '3', .footer = "\nNZST-12NZDT,M9.5.0,M4.1.0/3\n"};
@@ -394,7 +396,7 @@ static void a_zone_may_be_all_rule(void **state)
     assert_offset(zone, seconds(2300, 7, 1, 0, 0), 12 * 3600, false, "NZST");
     assert_consistent_around_transitions(zone, seconds(2490, 1, 1, 0, 0));
     zone_free(zone);
-    made.footer = "\nXXX3EDT4,0/0,J365/23\n"; // DST all the year, as RFC 8536 writes it
+    made.footer = "\nXXX3EDT4,0/0,J365/23\n"; // year-round DST, in the notation of RFC 8536
     int64_t next;
     assert_int_equal(decode_made(&made, &zone), 0);
     assert_offset(zone, seconds(2027, 1, 1, 3, 30), -4 * 3600, true, "EDT");
@@ -403,7 +405,7 @@ static void a_zone_may_be_all_rule(void **state)
     zone_free(zone);
 }
 
-static void crowded_transitions_cost_little(void **state)
+static void dense_transitions_are_handled_quickly(void **state)
 {
     (void)state;
     enum { COUNT = 4000 };
@@ -427,10 +429,10 @@ static bool parses(const char *text)
     return zone_rule_parse(bytes_of_text(text), &rule);
 }
 
-static void rules_are_read_to_the_last_character(void **state)
+static void tz_rules_are_parsed_strictly(void **state)
 {
     (void)state;
-    static const char *const sound[] = {"UTC0",
+    static const char *const valid[] = {"UTC0",
                                         "<+0545>-5:45",
                                         "CET-1CEST,M3.5.0,M10.5.0/3",
                                         "IST-1GMT0,M10.5.0,M3.5.0/1",
@@ -454,9 +456,9 @@ static void rules_are_read_to_the_last_character(void **state)
                                       "CET99999999999999999999",
                                       "ABCDEFGHIJKLMNOPQ0",
                                       "CET-1C,M3.5.0,M10.5.0"};
-    for (size_t i = 0; i < COUNT_OF(sound); i++)
-        if (!parses(sound[i]))
-            fail_msg("refused: %s", sound[i]);
+    for (size_t i = 0; i < COUNT_OF(valid); i++)
+        if (!parses(valid[i]))
+            fail_msg("refused: %s", valid[i]);
     for (size_t i = 0; i < COUNT_OF(bad); i++)
         if (parses(bad[i]))
             fail_msg("accepted: %s", bad[i]);
@@ -469,10 +471,10 @@ static int64_t start_of(const char *text, int32_t year)
     return zone_rule_start_s(&rule, year);
 }
 
-static void days_of_the_year_know_leap_years(void **state)
+static void rule_days_account_for_leap_years(void **state)
 {
     (void)state;
-    // J counts as if there were no 29 February, a bare number counts it.
+    // The Jn form ignores 29 February; a plain day number counts it.
     for (int32_t year = 2027; year <= 2028; year++) {
         assert_int_equal(start_of("STD0DST,J59/0,J300", year), seconds(year, 2, 28, 0, 0));
         assert_int_equal(start_of("STD0DST,J60/0,J300", year), seconds(year, 3, 1, 0, 0));
@@ -481,7 +483,7 @@ static void days_of_the_year_know_leap_years(void **state)
     }
     assert_int_equal(start_of("STD0DST,59/0,J300", 2027), seconds(2027, 3, 1, 0, 0));
     assert_int_equal(start_of("STD0DST,59/0,J300", 2028), seconds(2028, 2, 29, 0, 0));
-    // The fifth is the last one, also where there are four.
+    // Week 5 means the last such weekday of the month, even if there are only four.
     assert_int_equal(start_of("STD0DST,M2.5.1/0,J300", 2027), seconds(2027, 2, 22, 0, 0));
     assert_int_equal(start_of("STD0DST,M3.5.1/0,J300", 2027), seconds(2027, 3, 29, 0, 0));
     assert_int_equal(start_of("STD0DST,M3.1.1/0,J300", 2027), seconds(2027, 3, 1, 0, 0));
@@ -492,23 +494,23 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(dates_and_day_numbers_agree_for_a_thousand_years),
         cmocka_unit_test(berlin_changes_twice_a_year),
-        cmocka_unit_test(a_gap_and_an_overlap_are_told_with_both_candidates),
+        cmocka_unit_test(gap_and_overlap_return_both_candidates),
         cmocka_unit_test(lord_howe_moves_by_half_an_hour),
         cmocka_unit_test(dublin_has_its_dst_in_winter_even_after_the_table),
-        cmocka_unit_test(kathmandu_casablanca_and_apia_did_odd_things),
+        cmocka_unit_test(unusual_transitions_of_kathmandu_casablanca_and_apia),
         cmocka_unit_test(utc_needs_no_file),
-        cmocka_unit_test(every_instant_is_found_again_by_its_local_time),
+        cmocka_unit_test(instants_round_trip_through_local_time),
         cmocka_unit_test(going_forward_finds_the_same_period),
-        cmocka_unit_test(absurd_times_are_answered),
+        cmocka_unit_test(extreme_times_are_handled),
         cmocka_unit_test(a_file_cut_short_anywhere_is_refused),
-        cmocka_unit_test(flipped_bytes_give_an_outcome_or_a_zone_that_holds),
-        cmocka_unit_test(the_first_version_has_only_its_table),
-        cmocka_unit_test(contradictions_are_refused_by_name),
+        cmocka_unit_test(corrupted_file_is_rejected_or_stays_consistent),
+        cmocka_unit_test(version_1_file_has_only_a_transition_table),
+        cmocka_unit_test(inconsistent_files_get_specific_errors),
         cmocka_unit_test(too_large_and_foreign_files_are_refused),
-        cmocka_unit_test(a_zone_may_be_all_rule),
-        cmocka_unit_test(crowded_transitions_cost_little),
-        cmocka_unit_test(rules_are_read_to_the_last_character),
-        cmocka_unit_test(days_of_the_year_know_leap_years),
+        cmocka_unit_test(zone_may_consist_of_only_a_footer_rule),
+        cmocka_unit_test(dense_transitions_are_handled_quickly),
+        cmocka_unit_test(tz_rules_are_parsed_strictly),
+        cmocka_unit_test(rule_days_account_for_leap_years),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,7 +1,8 @@
 // vectors_noise.h - public test vectors for Noise_XXpsk0_25519_ChaChaPoly_BLAKE2b.
 //
-// From vectors.txt of the Go library flynn/noise, v1.1.0: without prologue and payloads, and with both. Both
-// use the same keys; messages 1-3 are the handshake, 4 and 5 follow it, initiator first.
+// Source: vectors.txt of the Go library flynn/noise, v1.1.0. One vector has no prologue or handshake
+// payloads, and the other has both. They use the same keys. Messages 1-3 are the handshake; 4 and 5 are
+// transport messages, the initiator's first.
 #ifndef TESTS_UNIT_VECTORS_NOISE_H
 #define TESTS_UNIT_VECTORS_NOISE_H
 

@@ -1,5 +1,6 @@
-# house.cmake - the compiler flags every room of ours is built with.
-# Generated code and the engines of test tools do not link `house`, so they are spared the warnings.
+# house.cmake - compiler and linker flags for all of the project's own code.
+#
+# Generated code and third-party test engines do not link `house`, so the warning flags do not apply to them.
 include(CheckLinkerFlag)
 add_library(house INTERFACE)
 target_include_directories(house INTERFACE "${CMAKE_SOURCE_DIR}")
@@ -7,27 +8,27 @@ target_compile_options(house INTERFACE
     -Wall -Wextra -Wpedantic -Wshadow -Wconversion -Wsign-conversion -Wformat=2 -Wundef -Wvla
     -Wstrict-prototypes -Wmissing-prototypes -Wwrite-strings -Wcast-qual -Wpointer-arith
     -Wimplicit-fallthrough -fno-common -ffunction-sections -fdata-sections)
-# Where the C library still has 32 bits for a time, it has 64 as well. libuv's structs want the files' sizes.
+# Use a 64-bit time_t on 32-bit platforms too. 64-bit file offsets are needed to match libuv's structs.
 target_compile_definitions(house INTERFACE _TIME_BITS=64 _FILE_OFFSET_BITS=64)
 target_link_options(house INTERFACE -Wl,--gc-sections)
-# Output parameters are written on success only. gcc, optimising, cannot follow that and cries wolf; clang's
-# -Wsometimes-uninitialized and the sanitizers of the dev preset look at the same mistakes.
+# Output parameters are written only on success, which causes false positives in optimized gcc builds. clang's
+# -Wsometimes-uninitialized and the dev preset's sanitizers check for the same mistakes.
 if(CMAKE_C_COMPILER_ID STREQUAL "GNU")
     target_compile_options(house INTERFACE -Wno-maybe-uninitialized)
 endif()
 if(KATYDID_WERROR)
-    target_compile_options(house INTERFACE -Werror -Wno-error=deprecated-declarations) # those still work
+    target_compile_options(house INTERFACE -Werror -Wno-error=deprecated-declarations) # deprecated APIs still work
 endif()
 
-# Assertions stay on in every build: they guard against our own bugs, and a bug in release is still a bug.
+# Keep assertions enabled in all build types, including release.
 foreach(kind DEBUG RELEASE RELWITHDEBINFO MINSIZEREL)
     string(REGEX REPLACE "[-/]DNDEBUG" "" CMAKE_C_FLAGS_${kind} "${CMAKE_C_FLAGS_${kind}}")
 endforeach()
 
 if(KATYDID_SANITIZE)
     target_compile_options(house INTERFACE -fsanitize=address,undefined -fno-omit-frame-pointer
-        -fno-sanitize-recover=all -Og) # the simulator takes twice as long without
-    # Tests start the program thousands of times, and what the sanitizers know is megabytes of addresses.
+        -fno-sanitize-recover=all -Og) # without -Og the simulator is twice as slow
+    # Tests start the program thousands of times; -no-pie avoids relocating megabytes of sanitizer metadata each time.
     target_link_options(house INTERFACE -fsanitize=address,undefined -no-pie)
     check_linker_flag(C -fuse-ld=mold has_mold)
     if(has_mold)
@@ -38,7 +39,7 @@ elseif(NOT CMAKE_BUILD_TYPE STREQUAL "Debug")
         -fstack-clash-protection -fPIE)
     target_link_options(house INTERFACE -pie -Wl,-z,relro,-z,now)
     check_linker_flag(C "LINKER:--fatal-warnings,-z,pack-relative-relocs" packs_relocations)
-    if(packs_relocations) # each process reads them all
+    if(packs_relocations) # every process reads all relocations at startup
         target_link_options(house INTERFACE LINKER:-z,pack-relative-relocs)
     endif()
 endif()

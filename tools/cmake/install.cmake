@@ -1,5 +1,6 @@
-# install.cmake - `cmake --install`: the program, and what it says of itself: completion, man pages, the unit.
-# A cross build runs it through CMAKE_CROSSCOMPILING_EMULATOR.
+# install.cmake - install rules for the binary and its generated files: shell completion, man pages and systemd unit.
+#
+# A cross build runs the generators through CMAKE_CROSSCOMPILING_EMULATOR.
 include(GNUInstallDirs)
 
 add_executable(manual tools/packaging/manual.c)
@@ -12,7 +13,7 @@ target_link_libraries(reference PRIVATE cli io)
 
 set(made "${CMAKE_BINARY_DIR}/documents")
 set(program ${CMAKE_CROSSCOMPILING_EMULATOR} $<TARGET_FILE:katydid>)
-string(TIMESTAMP day "%Y-%m-%d" UTC) # SOURCE_DATE_EPOCH, where that is set
+string(TIMESTAMP day "%Y-%m-%d" UTC) # honours SOURCE_DATE_EPOCH
 add_custom_command(OUTPUT "${made}/unit" DEPENDS katydid manual VERBATIM
     COMMAND ${CMAKE_COMMAND} -E rm -rf "${made}"
     COMMAND ${CMAKE_COMMAND} -E make_directory "${made}/man1"
@@ -31,7 +32,7 @@ install(FILES "${made}/fish" DESTINATION "${CMAKE_INSTALL_DATADIR}/fish/vendor_c
 install(FILES README.md CHANGELOG.md SECURITY.md TYPE DOC)
 install(DIRECTORY docs TYPE DOC PATTERN models EXCLUDE)
 install(DIRECTORY tools/prometheus TYPE DOC)
-# The unit names the program by its whole path, which is known no sooner than `--prefix` is.
+# The unit contains the binary's absolute path, which is known only at install time because of `--prefix`.
 install(CODE "
     file(READ [[${made}/unit]] unit)
     cmake_path(APPEND CMAKE_INSTALL_PREFIX [[${CMAKE_INSTALL_BINDIR}]] katydid OUTPUT_VARIABLE program)

@@ -2,8 +2,8 @@
 find_package(PkgConfig REQUIRED)
 find_package(Threads REQUIRED)
 
-# PkgConfig::NAME. With KATYDID_STATIC it is the first of the archives that the machine has, else the shared
-# library: each of those costs every process its pages of relocations and every start the time to make them.
+# Defines the target PkgConfig::NAME. With KATYDID_STATIC it uses the first static archive found, if any, because each
+# shared library costs memory for relocations and time at startup.
 function(library name module)
     pkg_check_modules(${name} REQUIRED IMPORTED_TARGET GLOBAL ${module})
     if(KATYDID_STATIC)

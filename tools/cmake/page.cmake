@@ -1,9 +1,9 @@
-# page.cmake - the web page (node/page) as the library `page`: what node/io/http/assets.h declares.
+# page.cmake - builds the web page (node/page) into the library `page`, which implements node/io/http/assets.h.
 #
-# npm fetches what the lock file names into <build>/page, once for each state of that file, and runs none of
-# their scripts: preact renders (MIT; the only one that becomes part of the program), esbuild bundles (MIT),
-# playwright-core drives the browser of the tests (Apache-2.0). Sets page_left_out to why there is no page, or "".
-set(KATYDID_PAGE AUTO CACHE STRING "the web page: ON fails without it, AUTO has it where npm can fetch, OFF")
+# npm installs the locked packages into <build>/page whenever the lock file changes, without running their scripts:
+# preact (MIT; the only one included in the binary), esbuild for bundling (MIT), and playwright-core for browser tests
+# (Apache-2.0). Sets page_left_out to the reason why the page is omitted, or to "".
+set(KATYDID_PAGE AUTO CACHE STRING "build the web page: ON, OFF, or AUTO (only if npm can fetch its dependencies)")
 set(page_source "${CMAKE_SOURCE_DIR}/node/page")
 set(page_folder "${CMAKE_BINARY_DIR}/page")
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS "${page_source}/package-lock.json")
@@ -22,14 +22,14 @@ function(page_fetch ret_failure)
                 --no-update-notifier --fetch-retries=0 --fetch-timeout=30000
         WORKING_DIRECTORY "${page_folder}" TIMEOUT 300 RESULT_VARIABLE result
         OUTPUT_FILE "${page_folder}/npm.log" ERROR_FILE "${page_folder}/npm.log")
-    if(result EQUAL 0) # esbuild's program is optional to npm, which keeps quiet when that did not come
+    if(result EQUAL 0) # npm silently skips esbuild's optional binary on failure, so check that it works
         execute_process(COMMAND "${NODE}" -e "require('esbuild').transformSync('')" --input-type=commonjs
             WORKING_DIRECTORY "${page_folder}" RESULT_VARIABLE result OUTPUT_QUIET ERROR_QUIET)
     endif()
     if(result EQUAL 0)
         file(TOUCH "${stamp}")
     else()
-        set(${ret_failure} "npm could not fetch what it is made with; see ${page_folder}/npm.log" PARENT_SCOPE)
+        set(${ret_failure} "npm could not fetch its dependencies; see ${page_folder}/npm.log" PARENT_SCOPE)
     endif()
 endfunction()
 
@@ -37,7 +37,7 @@ set(page_left_out "")
 if(NOT KATYDID_PAGE)
     set(page_left_out "KATYDID_PAGE is off")
 elseif(NOT NODE OR NOT NPM)
-    set(page_left_out "it is made with node and npm; install them, and run cmake again")
+    set(page_left_out "building it needs node and npm; install them, and run cmake again")
 else()
     page_fetch(page_left_out)
 endif()
@@ -46,7 +46,7 @@ if(page_left_out AND KATYDID_PAGE AND NOT KATYDID_PAGE STREQUAL "AUTO")
     message(FATAL_ERROR "the web page is required, but: ${page_left_out}")
 elseif(page_left_out)
     message(NOTICE "the web page is left out: ${page_left_out}")
-    file(REMOVE "${page_folder}/page.c") # by which the tests know
+    file(REMOVE "${page_folder}/page.c") # the tests skip the page if this file is missing
     set(page_code "${page_folder}/none.c")
     file(CONFIGURE OUTPUT "${page_code}" CONTENT
         "#include \"node/io/http/assets.h\"\nconst struct asset assets_all[] = {{0}};\n")

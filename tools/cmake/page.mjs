@@ -25,10 +25,10 @@ async function bundle() {
     return (suffix) => outputFiles.find((file) => file.path.endsWith(suffix)).contents;
 }
 
-// Not node's zlib, whose bytes depend on its release and on the processor.
+// Use gzip for reproducible output; that of node's zlib depends on its version and on the CPU.
 const pack = (input) => execFileSync("gzip", ["-9", "--no-name"], { input });
 
-const made = await bundle().catch(() => process.exit(1)); // esbuild has said why
+const made = await bundle().catch(() => process.exit(1)); // esbuild has already printed the error
 const assets = [
     ["/", "text/html; charset=utf-8", false, readFileSync(`${source}/index.html`)],
     ["/icon.svg", "image/svg+xml", false, readFileSync(`${source}/icon.svg`)],

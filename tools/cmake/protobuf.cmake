@@ -20,6 +20,6 @@ function(protobuf_c_library name)
     if(KATYDID_SANITIZE)
         target_compile_options(${name} PRIVATE -fsanitize=address)
     else()
-        target_compile_options(${name} PRIVATE -fPIE) # as `house` has it: not every compiler does so by itself
+        target_compile_options(${name} PRIVATE -fPIE) # match `house`; not every compiler defaults to PIE
     endif()
 endfunction()

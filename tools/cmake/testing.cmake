@@ -1,5 +1,5 @@
 # testing.cmake - registers tests with ctest and assigns each to a part of the suite (see tools/test).
-set(python /usr/bin/python3 -B) # Debian's, which sees the python3-* packages
+set(python /usr/bin/python3 -B) # Debian's interpreter, which can import the python3-* packages
 
 # Reads tests/long_tests.txt into long_tests (the names) and long_<name> (part, build, seconds).
 set(long_table "${CMAKE_SOURCE_DIR}/tests/long_tests.txt")
@@ -40,7 +40,7 @@ function(katydid_test name)
     elseif(area MATCHES "^(unit|sim)$")
         list(APPEND labels quick)
     endif()
-    if(area STREQUAL "real") # these mostly wait, so they start first
+    if(area STREQUAL "real") # real-agent tests mostly wait, so start them first
         math(EXPR seconds "${seconds} + 1000")
     endif()
 

@@ -1,6 +1,6 @@
-# fetch.py - what Debian's packages put into /etc/cron.d, and the packages that the comparison runs on.
+# fetch.py - downloads the /etc/cron.d files of Debian's packages, and the packages that the comparison needs.
 #
-# apt works with lists of its own here, so nothing of the machine changes. What was fetched is kept.
+# apt uses private package lists, so the host is not changed. Downloads are cached.
 import glob
 import gzip
 import json
@@ -32,7 +32,7 @@ def fetch_suite(folder, suite):
                         f"{mirror()}/dists/{suite}/main/Contents-{architecture}.gz", path], check=True)
         with gzip.open(path) as file:
             names |= {line.split()[-1].split(b"/")[-1].decode() for line in file if line.startswith(b"etc/cron.d/")}
-    # Lists and packages of testing are not always of the same day.
+    # Tolerate failures for Debian testing, whose package lists and packages can be out of sync.
     subprocess.run(["apt-get", *options, "download", *sorted(names)], cwd=folder, check=suite != "testing")
 
 
@@ -41,7 +41,7 @@ def crontabs_in(package):
         for member in (archive := tarfile.open(fileobj=unpacker.stdout, mode="r|")):
             if member.isfile() and re.fullmatch(r"\./etc/(crontab|cron\.d/[\w-]+)", member.name):
                 yield os.path.basename(member.name), archive.extractfile(member).read().decode()
-            if member.name.startswith("./usr/"):  # in the order of their names
+            if member.name.startswith("./usr/"):  # the archive is sorted, so nothing in ./etc follows
                 break
         unpacker.kill()
 
@@ -51,7 +51,7 @@ def essence(text):
 
 
 def crontabs(cache):
-    """Name -> text, of those that have a line which runs something; none that differs in comments alone."""
+    """Returns a map from name to crontab text. Omits crontabs without jobs and those that differ only in comments."""
     if os.path.exists(f"{cache}/crontabs.json"):
         with open(f"{cache}/crontabs.json", encoding="utf-8") as file:
             return json.load(file)
@@ -68,7 +68,7 @@ def crontabs(cache):
 
 
 def programs(cache):
-    """Packages for this machine's release."""
+    """Downloads the required packages for the host's Debian release."""
     folder = f"{cache}/programs"
     os.makedirs(folder, exist_ok=True)
     if len(os.listdir(folder)) < len(NEEDED):

@@ -1,7 +1,8 @@
-// hurry.c - preloaded into a cron daemon, days pass in seconds, and each start is printed instead of made.
+// hurry.c - an LD_PRELOAD library that accelerates a cron daemon's clock and logs each start instead of
+// running it.
 //
-// Its clock begins at HURRY_FROM and moves only when it sleeps; at HURRY_UNTIL it ends. Both are unix
-// seconds.
+// The clock starts at HURRY_FROM and advances only when the daemon sleeps. The daemon exits at HURRY_UNTIL.
+// Both are Unix times in seconds.
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -30,7 +31,8 @@ unsigned sleep(unsigned seconds)
     return 0;
 }
 
-// What syslog() becomes in a hardened build. The child that is about to start a command logs it first.
+// Replaces syslog(), which has this name in a fortified build. cron's child logs each command just before
+// running it.
 void __syslog_chk(int priority, int flag, const char *format, ...);
 void __syslog_chk(int priority, int flag, const char *format, ...)
 {

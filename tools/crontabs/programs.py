@@ -1,5 +1,5 @@
-# programs.py - mail, at, sudo, ping and crontab, as Debian installs them, in a machine that boots: under cron, as the
-# jobs of the installed service, and once without `privileges: gain`, where none may work.
+# programs.py - runs Debian's mail, at, sudo, ping and crontab in a booted container: under cron, as jobs of the
+# installed service, and as jobs without `privileges: gain`, where all of them must fail.
 import os
 import subprocess
 import sys
@@ -11,7 +11,7 @@ import story  # noqa: E402
 
 PACKAGES = "cron sudo at exim4-daemon-light bsd-mailx iputils-ping"
 USER = "_ops"
-# A line, and what shows that it has worked for whoever $BY names.
+# Maps a name to (crontab command, check that it worked). $BY identifies which scheduler ran the command.
 LINES = {
     "mail": ('echo text | mail -s "by $BY" anna', 'grep -x "Subject: by $BY" /var/mail/anna'),
     "at": ('echo "touch /tmp/at.$BY" | at now', f'find /tmp/at.$BY -user {USER} | grep .'),
@@ -21,20 +21,21 @@ LINES = {
 }
 
 
-class Programs(story.Story):
+class Programs(story.FleetCase):
     network_kind = network.Namespaces
     system = "systemd"
 
     def machine(self):
         nas = booted.Machine(self, "nas")
-        subprocess.run(["nsenter", "-t", str(nas.init()), "--mount", "--pid", "--uts", "sh", "-c",  # with this machine's network
+        # Uses the host's network
+        subprocess.run(["nsenter", "-t", str(nas.init()), "--mount", "--pid", "--uts", "sh", "-c",
                         "apt-get update && DEBIAN_FRONTEND=noninteractive apt-get -y -o Dpkg::Options::=--force-unsafe-io "
                         f"--no-install-recommends install {PACKAGES}"], check=True, stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL)
         nas.type(f"useradd -m anna && useradd -m {USER} && echo '{USER} ALL=NOPASSWD: ALL' > /etc/sudoers.d/ops")
         nas.type("systemctl start cron atd && /opt/katydid init --service > /dev/null")
         return nas
 
-    def test_what_a_user_could_do_under_cron_the_jobs_can(self):
+    def test_privileged_programs_work_as_under_cron(self):
         nas = self.machine()
         nas.type("useradd -m -e 2020-01-01 gone && crontab -u gone -", stdin="* * * * * touch /tmp/gone\n")
         nas.type(f"crontab -u {USER} -", stdin="BY=cron\n" + "".join(f"* * * * * {line}\n" for line, _ in LINES.values()))

@@ -1,13 +1,13 @@
-# stage.py - a machine to throw away: this one's files under a layer in memory, and programs that only take notes.
+# stage.py - builds a disposable system: a tmpfs overlay of the host's root, with stub programs that record their calls.
 #
-# The caller is process 1 of namespaces of its own, without a network; all it starts ends with it.
+# The caller must be PID 1 in its own namespaces, without a network, so that all its processes end with it.
 import os
 import pwd
 import re
 import shutil
 import subprocess
 
-# Stands in for every program that a line names and this machine has not.
+# Stub script that replaces every program that a crontab line names but this machine lacks.
 RECORDER = r"""#!/bin/sh
 {
     printf 'call=%s' "$0"; printf ' <%s>' "$@"
@@ -31,7 +31,7 @@ def write(path, text, mode=0o644):
 
 
 def enter(folder, packages, files):
-    """`files`: where it is to be inside -> where it is now."""
+    """Builds the overlay, unpacks `packages` and chroots into it. `files` maps paths inside to host files to copy."""
     top = f"{folder}/top"
     shell(f"""mount -t tmpfs none {folder}; cd {folder}; mkdir up work top
               mount -t overlay none -o lowerdir=/,upperdir=up,workdir=work top; cd top
@@ -54,7 +54,7 @@ def enter(folder, packages, files):
     write("/etc/default/locale", "LANG=en_US.UTF-8\n")
     write("/usr/bin/record", RECORDER, 0o755)
     shutil.copy("/usr/bin/sleep", "/usr/bin/nap")
-    for name in ("sleep", "perl"):  # lines wait for hours with them
+    for name in ("sleep", "perl"):  # some crontab lines use these to sleep for hours
         os.remove(f"/usr/bin/{name}")
         write(f"/usr/bin/{name}", "#!/bin/sh\n", 0o755)
 
@@ -69,7 +69,7 @@ def add_user(name):
 
 
 def add_programs(command):
-    """Whatever it names is there afterwards."""
+    """Creates a stub for every missing program in `command`, and the files that it redirects to."""
     for path in re.findall(r"(?<![\w}\"$])/(?:usr|etc|s?bin|opt)/[\w./+-]*\w", command):
         if not os.path.lexists(path) and not os.path.isfile(os.path.dirname(path)):
             write(path, RECORDER, 0o755)

@@ -1,8 +1,8 @@
-# first.yaml - a first schedule that does real work: katydid apply tools/examples/first.yaml --user root
+# first.yaml - a starter job file. Apply it with: katydid apply tools/examples/first.yaml --user root
 #
-# Two tasks of the field's standard example (two periods, two durations), a backup that is verified
-# after it was written, a disk check that fails above a threshold, a log rotation on every node, and a
-# cron line in a named zone. Everything is written below /tmp/katydid-first; nothing else is changed.
+# Contains two periodic tasks with different intervals and durations, a backup that is verified afterwards, a disk check
+# that fails above a threshold, a log rotation on every node, and a cron schedule in a named time zone. The jobs write
+# only below /tmp/katydid-first.
 katydid: 1
 defaults: {zone: Europe/Berlin}
 jobs:

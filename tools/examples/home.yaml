@@ -1,15 +1,15 @@
-# home.yaml - what a job file can say, by the jobs of a small fleet. Copy it and keep what you need.
+# home.yaml - a tour of job-file features, using the jobs of a small fleet. Copy it and keep what you need.
 #
-#   katydid check home.yaml              when each job runs, in plain words; needs no agent
-#   katydid apply home.yaml --dry-run    what would change
-#   katydid apply home.yaml --prune      also what would be deleted because the file no longer has it
+#   katydid check home.yaml              explain when each job runs; needs no agent
+#   katydid apply home.yaml --dry-run    show what would change
+#   katydid apply home.yaml --prune      also delete jobs that are no longer in the file
 #
 # `katydid help job-file` lists all keys. Unknown keys are errors.
-katydid: 1                    # how to read the file
-namespace: main               # --prune looks no further than this
+katydid: 1                    # version of the file format
+namespace: main               # --prune deletes only jobs in this namespace
 
-defaults:                     # for each job that does not say otherwise; no triggers and no commands
-  zone: Europe/Berlin         # without one: UTC
+defaults:                     # apply to every job unless overridden; triggers and commands are not allowed here
+  zone: Europe/Berlin         # the default is UTC
   user: ops
   time_limit: 1h
 
@@ -17,18 +17,18 @@ jobs:
   backup:
     note: the only copy of the photos
     daily: "02:30"
-    node: nas                 # without node and where: on any one machine
-    run: [/usr/local/bin/backup, /srv]  # a program and its words; no shell looks at them
+    node: nas                 # without `node` or `where`, the job runs on any one node
+    run: [/usr/local/bin/backup, /srv]  # a program and its arguments, run without a shell
     time_limit: 4h
     retry: {times: 3, delay: 10m, growth: 2}
-    catch_up: {run: last, within: 12h}  # the machine was off at 02:30: then when it is back
-    group: disk               # the jobs of a group take turns
+    catch_up: {run: last, within: 12h}  # if the node was off at 02:30, run when it is back
+    group: disk               # jobs in the same group run one at a time
 
   upload:
     after: {job: backup, outcome: ok}
     node: nas
-    shell: rsync -a /backup/ offsite:nas/ && date > ~/uploaded  # a line for /bin/sh
-    env: {RSYNC_RSH: ssh -p 2222}       # every member can read a job: secrets belong in files
+    shell: rsync -a /backup/ offsite:nas/ && date > ~/uploaded  # run by /bin/sh
+    env: {RSYNC_RSH: ssh -p 2222}       # every node can read this, so keep secrets in files
     blackout: "0 8 * * mon-fri for 10h"
 
   certificates:
@@ -49,17 +49,17 @@ jobs:
   sensor:
     every: 5m
     where: {role: sensor}     # katydid label pi1 role=sensor
-    spread: all               # on each of them
+    spread: all               # run on every matching node
     directory: /var/lib/sensor
     shell: |
       set -e
       read-sensor >> readings
       tail -n 1 readings
-    pause_after: 10           # failures in a row, until katydid resume
+    pause_after: 10           # pause after 10 consecutive failures, until `katydid resume`
 
   clean-up:
     daily: "03:10"
-    zone: local               # by the clock of each machine
+    zone: local               # each node's own time zone
     spread: all
     run: [find, /var/tmp, -type, f, -mtime, "+30", -delete]
 
@@ -75,6 +75,6 @@ jobs:
     run: [/usr/local/bin/deploy]
 
   new-year:
-    at: 2040-01-01T00:00      # once
+    at: 2040-01-01T00:00      # run once
     expires: 10m
     run: [/usr/local/bin/lights, all]

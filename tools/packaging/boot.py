@@ -1,13 +1,13 @@
-# boot.py - Debian's kernel for another processor, booted in an emulator with nothing but busybox and our programs.
+# boot.py - boots Debian's kernel for another architecture in QEMU, with only busybox and our programs.
 #
-# An emulator of programs refuses system call filters and Landlock, so only this shows the cage there.
+# User-mode emulation supports neither seccomp filters nor Landlock, so only a full boot can test the sandbox there.
 import shutil
 
 import inputs
 import places
 import shell
 
-# Target: (package of the kernel, emulator, console).
+# Maps a target to (kernel package, emulator command, console device).
 MACHINES = {
     "arm64": ("linux-image-cloud-arm64", "qemu-system-aarch64 -M virt -cpu cortex-a53", "ttyAMA0"),
     "armhf": ("linux-image-armmp", "qemu-system-arm -M virt -cpu cortex-a15", "ttyAMA0"),
@@ -47,11 +47,11 @@ def make_disk(name, built):
 
 
 def check(name, built):
-    """The tests of the cage pass, and an agent that is confined in full runs a job."""
+    """Checks that the sandbox tests pass and that a fully sandboxed agent runs a job."""
     package, emulator, console = MACHINES[name]
     kernel = next(inputs.get(places.WORK, package, name).glob("boot/vmlinu*"))
-    said = shell.run("timeout", "--foreground", "900", *emulator.split(), "-m", "256", "-nographic", "-nic", "none", "-no-reboot",
+    output = shell.run("timeout", "--foreground", "900", *emulator.split(), "-m", "256", "-nographic", "-nic", "none", "-no-reboot",
                      "-kernel", kernel, "-initrd", make_disk(name, built), "-append",
                      f"console={console} quiet panic=-1 cryptomgr.notests").replace('": "', '":"')
-    if not all(text in said for text in WANTED) or any(text in said for text in UNWANTED):
-        raise shell.Failure(said)
+    if not all(text in output for text in WANTED) or any(text in output for text in UNWANTED):
+        raise shell.Failure(output)

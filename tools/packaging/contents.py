@@ -1,4 +1,4 @@
-# contents.py - says what a static binary is made of: the licences for people, a CycloneDX SBOM for programs.
+# contents.py - lists the components of a static binary, as licence texts and as a CycloneDX SBOM.
 import base64
 import json
 
@@ -6,8 +6,8 @@ import cross
 import inputs
 import shell
 
-# Source package: (SPDX licence, its files that must go with a binary). Of a file of code it is the first comment:
-# those are under terms of their own, which the package's licence names at most.
+# Maps a source package to (SPDX licence, files that must be shipped with a binary). A source file listed here has its
+# own licence terms, which are taken from its first comment.
 LICENCES = {
     "musl": ("MIT AND BSD-2-Clause", ("COPYRIGHT", "src/string/arm/memcpy.S")),
     "sqlite3": ("blessing", ("LICENSE.md",)),
@@ -23,7 +23,7 @@ LICENCES = {
 # Source packages of which only one component is used.
 COMPONENTS = {"node-undici": "llhttp"}
 assert set(LICENCES) == {"musl", *cross.LIBRARIES}
-# These ask nothing of a program that is built with them.
+# These licences place no conditions on programs built with them.
 LIBGCC, KERNEL_HEADERS = "GPL-3.0-or-later WITH GCC-exception-3.1", "GPL-2.0-only WITH Linux-syscall-note"
 
 
@@ -37,12 +37,12 @@ def notice_in(path):
         return text
     comment = text[:text.index("*/") + 2]
     if "Copyright" not in comment:
-        raise shell.Failure(f"{path} no longer begins with its terms; look where they are, and mend {__file__}")
+        raise shell.Failure(f"{path} no longer starts with its licence; find the licence and update {__file__}")
     return f"{path.name}:\n{comment}"
 
 
 def page_libraries():
-    """Those of npm that become part of the page, by name: their entries in the lock file."""
+    """Returns the lock-file entries of the npm packages that are bundled into the page, by name."""
     packages = json.loads((shell.ROOT / "node/page/package-lock.json").read_text())["packages"]
     return {path.rpartition("node_modules/")[2]: entry for path, entry in packages.items() if path and not entry.get("dev")}
 
@@ -63,7 +63,7 @@ def licences_text(work, target):
 
 
 def sources_text(target):
-    """As a field of a Debian package lists them."""
+    """Returns the source packages and their versions in the syntax of a Debian control field."""
     versions = {name: inputs.find(name).version for name in LICENCES}
     versions["gcc-14"] = inputs.find(cross.LIBGCC, target.libgcc).version
     return ", ".join(f"{name} (= {version})" for name, version in sorted(versions.items()))

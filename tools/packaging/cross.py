@@ -1,7 +1,7 @@
-# cross.py - one compiler for every processor: a sysroot with musl and the libraries, and our tree built against it.
+# cross.py - cross-compiles with clang: builds a sysroot with musl and the libraries, then builds katydid against it.
 #
-# Of the building machine only clang, lld and protoc-c have a say in the result: no header, no library, no path,
-# no time. WORK/ARCHITECTURE/sysroot is kept until its inputs, its recipe or the compiler change.
+# Only the host's clang, lld and protoc-c affect the result; its headers, libraries, paths and time do not.
+# WORK/ARCHITECTURE/sysroot is cached until its inputs, its recipe or the compiler change.
 import collections
 import os
 import re
@@ -11,13 +11,13 @@ from pathlib import Path
 import inputs
 import shell
 
-LLVM = Path("/usr/lib/llvm-19/bin")  # the version that Debian 12 and 13 both have
+LLVM = Path("/usr/lib/llvm-19/bin")  # available in both Debian 12 and 13
 Target = collections.namedtuple("Target", "name triple flags kernel libgcc qemu")
 TARGETS = {target.name: target for target in (
     Target("amd64", "x86_64-linux-musl", "", "x86", "amd64", "x86_64"),
     Target("arm64", "aarch64-linux-musl", "-mno-outline-atomics", "arm64", "arm64", "aarch64"),
-    # Raspberry Pi OS calls ARMv6 armhf, too. The calling convention is nobody's business outside a static binary;
-    # this one lets it have the libgcc of armel, which asks for no ARMv7.
+    # Raspberry Pi OS uses the name armhf for ARMv6 too. A static binary may use any calling convention; softfp allows
+    # linking armel's libgcc, which does not require ARMv7.
     Target("armhf", "armv6kz-linux-musleabi", "-mfpu=vfpv2 -mfloat-abi=softfp", "arm", "armel", "arm"),
     Target("riscv64", "riscv64-linux-musl", "-march=rv64gc", "riscv", "riscv64", "riscv64"),
     Target("s390x", "s390x-linux-musl", "", "s390", "s390x", "s390x"),  # big-endian, for tools/portability
@@ -25,18 +25,18 @@ TARGETS = {target.name: target for target in (
 LIBRARIES = ("sqlite3", "libuv1", "libsodium", "protobuf-c", "libyaml", "jansson", "libzstd", "node-undici")
 LLHTTP_GENERATOR = ("node-llhttp", "node-debug", "node-ms")  # the rest of llhttp is in node-undici
 LIBGCC, KERNEL_HEADERS = "libgcc-14-dev", "linux-libc-dev"
-THREAD_STACK_BYTES = 1 << 20  # musl gives a thread what the binary asks for, else 128 kB
+THREAD_STACK_BYTES = 1 << 20  # musl's thread stacks are 128 kB unless the binary requests more
 
 
 def emulator_of(target):
-    """The words before a program of that target, so that it runs here."""
+    """Returns the command prefix that runs a program of that target on this host."""
     if os.uname().machine == target.qemu:
         return []
     return [shutil.which(f"qemu-{target.qemu}-static") or f"qemu-{target.qemu}"]
 
 
 def versions():
-    """Of the programs that have a say. In Debian 13 protoc-c warns before it answers."""
+    """Returns the versions of the tools that affect the result. In Debian 13, protoc-c prints a warning first."""
     return {name: re.search(r".* \d+\.\d+\.\d+.*", shell.run(program, "--version"))[0] for name, program in
             (("clang", LLVM / "clang"), ("lld", LLVM / "ld.lld"), ("protoc-c", "protoc-c"))}
 
@@ -67,7 +67,7 @@ def add_musl(work, target, sysroot):
 
 
 def amalgamate(source, folder):
-    """SQLite as one file, made its own way from the patched sources."""
+    """Builds the SQLite amalgamation from the patched sources, using SQLite's own build system."""
     shell.run("sh", source / "configure", "--disable-tcl", "--disable-readline", cwd=folder, CC=f"{LLVM}/clang", CFLAGS="-O0")
     shell.run("make", "sqlite3.c", cwd=folder)
 
@@ -101,7 +101,7 @@ def add_libraries(work, target, sysroot):
 
 
 def options_of(work, target):
-    """For cmake."""
+    """Returns the cmake options for cross-compiling to the target."""
     sysroot = work / target.name / "sysroot"
     link = (f"-static-pie --ld-path={LLVM}/ld.lld -B{sysroot}/usr/lib -Wl,--build-id=sha1,--icf=safe "
             f"-Wl,-z,stack-size={THREAD_STACK_BYTES}")
@@ -124,7 +124,8 @@ def get_sysroot(work, target):
     def make_libraries(_):
         shell.say(f"{target.name}: the libraries")
         add_libraries(work, target, folder)
-        (work / target.name / "katydid/katydid").unlink(missing_ok=True)  # ninja does not see behind a -l
+        # Ninja does not track libraries linked with -l
+        (work / target.name / "katydid/katydid").unlink(missing_ok=True)
 
     base = [inputs.find("musl"), inputs.find(KERNEL_HEADERS, "all"), inputs.find(LIBGCC, target.libgcc)]
     shell.make_once(folder, repr([base, versions()["clang"], options_of(work, target)]), make_musl)
@@ -134,7 +135,7 @@ def get_sysroot(work, target):
 
 
 def build(work, target, *goals):
-    """Builds these goals of our tree; returns the build folder."""
+    """Builds the given targets of katydid and returns the build directory."""
     sysroot, folder = get_sysroot(work, target), work / target.name / "katydid"
     shell.say(f"{target.name}: {' '.join(goals) if len(goals) < 4 else f'{len(goals)} programs'}")
     pkg_config = {"PKG_CONFIG_LIBDIR": f"{sysroot}/usr/lib/pkgconfig"}

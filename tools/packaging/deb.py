@@ -1,4 +1,4 @@
-# deb.py - the Debian package around a static binary: what `cmake --install` gives, and the files of debian/.
+# deb.py - builds the Debian package from the static binary, the files of `cmake --install` and those in debian/.
 import collections
 import datetime
 import email.utils
@@ -24,12 +24,13 @@ Release = collections.namedtuple("Release", "version time maintainer")
 
 
 def find_release():
-    """Of the last commit, unless SOURCE_DATE_EPOCH and DEBEMAIL say. A later build has a higher version."""
+    """Returns the version, time and maintainer, from the last commit unless SOURCE_DATE_EPOCH and DEBEMAIL are set.
+    A later time gives a higher version."""
     def ask(variable, placeholders):
         try:
             return os.environ.get(variable) or shell.run("git", "log", "-1", f"--format={placeholders}", cwd=shell.ROOT)
         except (shell.Failure, FileNotFoundError):
-            raise shell.Failure("this is no clone of git: say when and by whom it was made, with "
+            raise shell.Failure("not a git checkout: set the build time and the maintainer with "
                                 "SOURCE_DATE_EPOCH=SECONDS DEBEMAIL='NAME <ADDRESS>'") from None
     time = datetime.datetime.fromtimestamp(int(ask("SOURCE_DATE_EPOCH", "%ct")), datetime.timezone.utc)
     number = re.search(r"katydid VERSION (\S+)", (shell.ROOT / "CMakeLists.txt").read_text())[1]
@@ -44,7 +45,7 @@ def compress(path):
 def add_documents(work, release, target, top):
     folder = top / "usr/share/doc/katydid"
     (folder / "changelog").write_text(
-        f"katydid ({release.version}) unstable; urgency=medium\n\n  * The tree as it was at this time.\n\n"
+        f"katydid ({release.version}) unstable; urgency=medium\n\n  * Snapshot of the source tree.\n\n"
         f" -- {release.maintainer}  {email.utils.format_datetime(release.time)}\n")
     for path in [*filter(os.path.isfile, folder.iterdir()), *top.glob("usr/share/man/man1/*")]:
         compress(path)
@@ -67,7 +68,7 @@ def add_control(release, target, top):
 
 
 def make(work, release, target, out):
-    """Returns the package, and the binary that is in it."""
+    """Builds the package. Returns its path and the path of the binary in it."""
     built, top = cross.build(work, target, "documents"), shell.empty(work / target.name / "deb")
     shell.run("cmake", "--install", built, DESTDIR=str(top))
     shell.run(cross.LLVM / "llvm-strip", "--remove-section=.comment", top / "usr/bin/katydid")

@@ -1,7 +1,7 @@
-# inputs.py - what goes into the static binaries and is not ours: packages of Debian, each by version and hash.
+# inputs.py - fetches the third-party inputs of the static binaries: Debian packages, pinned by version and hash.
 #
-# inputs.txt names them. A source package is named by its .dsc, which has the hashes of its other files, and is
-# unpacked with Debian's patches applied. Nothing is unpacked before its hash holds, so the mirror need not be trusted.
+# inputs.txt lists them. A source package is pinned by its .dsc, which has the hashes of its other files, and is
+# unpacked with Debian's patches applied. Hashes are verified before unpacking, so the mirror need not be trusted.
 import collections
 import os
 import re
@@ -14,7 +14,7 @@ import shell
 SUITE = "trixie"
 ARCHIVE = "http://deb.debian.org/debian"
 MIRROR = os.environ.get("KATYDID_MIRROR", ARCHIVE)
-SNAPSHOT = "http://snapshot.debian.org/archive/debian"  # keeps what a point release has replaced
+SNAPSHOT = "http://snapshot.debian.org/archive/debian"  # has versions that a point release has replaced
 KEYRING = "/usr/share/keyrings/debian-archive-keyring.gpg"
 LIST = shell.HERE / "inputs.txt"
 DOWNLOADS = shell.ROOT / "build" / "downloads"
@@ -31,7 +31,7 @@ def find(name, architecture="source"):
 
 
 def fetch(item, path, digest):
-    """The file at that path of the archive."""
+    """Downloads `path` from the Debian archive unless it is cached, verifies its hash and returns the local file."""
     file, reasons = DOWNLOADS / Path(path).name, []
     if file.exists() and shell.digest_of(file) == digest:
         return file
@@ -46,12 +46,12 @@ def fetch(item, path, digest):
         if shell.digest_of(file) == digest:
             return file
         file.unlink()
-        raise shell.Failure(f"{address} is not the file with the SHA-256 {digest}; try another KATYDID_MIRROR")
-    raise shell.Failure(f"{'; '.join(reasons)}; if Debian has replaced it, type: tools/package --update")
+        raise shell.Failure(f"{address} does not have the SHA-256 {digest}; try another KATYDID_MIRROR")
+    raise shell.Failure(f"{'; '.join(reasons)}; if Debian has replaced it, run: tools/package --update")
 
 
 def files_in(text):
-    """(hash, name) of the files that a .dsc, or its entry in the list of sources, names."""
+    """Returns (hash, name) for each file listed in a .dsc or in an entry of the Sources index."""
     block = re.search(r"^Checksums-Sha256: *\n((?: .*\n)+)", text, re.MULTILINE)[1]
     return [(digest, name) for digest, _, name in map(str.split, block.splitlines())]
 
@@ -68,13 +68,13 @@ def unpack(item, folder):
 
 
 def get(work, name, architecture="source"):
-    """The folder that holds the package, unpacked."""
+    """Returns the directory of the unpacked package, fetching it if necessary."""
     item = find(name, architecture)
     folder = work / "inputs" / (name if architecture == "source" else f"{name}-{architecture}")
     return shell.make_once(folder, item.digest, lambda folder: unpack(item, folder))
 
 
-# ---- newer versions ----
+# ---- updating to newer versions ----
 
 def field(text, name):
     return re.search(rf"^{name}: (.*)", text, re.MULTILINE)[1]
@@ -90,7 +90,8 @@ def newest(apt, item, seen):
         if not text or os.spawnlp(os.P_WAIT, "dpkg", "dpkg", "--compare-versions", field(entry, "Version"), "gt",
                                   field(text, "Version")) == 0:
             text = entry + "\n"
-    if item.name.startswith("linux-image-") and "(meta-package)" in text:  # the real one has a version in its name
+    # Follow the meta-package to the versioned one
+    if item.name.startswith("linux-image-") and "(meta-package)" in text:
         return newest(apt, item._replace(name=field(text, "Depends").split()[0]), seen)._replace(name=item.name)
     if item.architecture == "source":
         digest, name = next(file for file in files_in(text) if file[1].endswith(".dsc"))
@@ -104,7 +105,7 @@ def newest(apt, item, seen):
 
 
 def update(seen):
-    """Writes the list anew from Debian's signed indexes, which an apt with folders of its own reads."""
+    """Rewrites inputs.txt from Debian's signed indexes, using apt with private state directories."""
     items = read()
     architectures = ",".join(sorted({item.architecture for item in items} - {"source", "all"}))
     with tempfile.TemporaryDirectory() as folder:

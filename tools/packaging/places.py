@@ -1,7 +1,7 @@
-# places.py - where tools/portability runs things: releases of Debian in chroots, other processors emulated.
+# places.py - the platforms that tools/portability tests: Debian releases in chroots, and emulated architectures.
 #
-# A place builds goals of our tree and has a `prefix`: the words before a command, so that it runs there. Mounts and
-# the kernel's handlers for foreign programs are in namespaces that end with the tool; the machine stays as it is.
+# Each platform can build targets and has a `prefix`, the command prefix that runs a program on it. Mounts and
+# binfmt_misc handlers live in temporary namespaces, so the host is not changed.
 import contextlib
 import shutil
 import subprocess
@@ -20,12 +20,12 @@ shift 2
 for folder in /dev /proc /sys /tmp "$tree"; do mkdir -p "$top$folder"; mount --rbind "$folder" "$top$folder"; done
 exec chroot "$top" env -C "$tree" "$@"
 """
-# The weakest processor that the binary is for.
+# The oldest CPU model that each binary must support.
 PROCESSORS = {"armhf": "arm1176", "arm64": "cortex-a53"}
 
 
 class Chroot:
-    """Built by that release's gcc against its shared libraries, warnings being errors."""
+    """A Debian release: builds with its gcc and shared libraries, treating warnings as errors."""
 
     is_emulated = False
 
@@ -54,7 +54,7 @@ class Chroot:
 
 
 class Static:
-    """Built as tools/package does it, with musl."""
+    """An architecture: builds statically with musl, as tools/package does."""
 
     def __init__(self, name):
         self.name, self.target = name, cross.TARGETS[name]
@@ -64,16 +64,16 @@ class Static:
     def prepare(self, stack):
         if not self.is_emulated:
             return
-        # The agent starts itself anew, so the kernel must know who runs such programs.
+        # Registers QEMU with binfmt_misc, which is needed because the agent re-executes itself.
         self.prefix = stack.enter_context(own_namespaces())
         handlers = "/proc/sys/fs/binfmt_misc"
-        qemu = inputs.get(WORK, "qemu-user", native_target().name) / "usr"  # that of Debian 12 knows no subreaper
+        qemu = inputs.get(WORK, "qemu-user", native_target().name) / "usr"  # Debian 12's QEMU lacks subreaper support
         rule = (qemu / f"share/qemu/binfmt.d/qemu-{self.target.qemu}.conf").read_text().strip().splitlines()[-1].split(":")
         rule[6] = f"{qemu}/bin/qemu-{self.target.qemu}"
         try:
             shell.run(*self.prefix, "mount", "-t", "binfmt_misc", "none", handlers)
         except shell.Failure:
-            raise shell.Failure("emulated places need Linux 6.7 or newer, for binfmt_misc in a namespace") from None
+            raise shell.Failure("emulated platforms need Linux 6.7 or newer, for binfmt_misc in a namespace") from None
         shell.run(*self.prefix, "sh", "-c", f'printf %s "$0" >{handlers}/register', ":".join(rule))
         if self.name in PROCESSORS:
             self.prefix += ["env", f"QEMU_CPU={PROCESSORS[self.name]}"]
@@ -84,11 +84,11 @@ class Static:
 
 @contextlib.contextmanager
 def own_namespaces():
-    """The prefix of commands in a user and a mount namespace, where every user is who it is outside."""
+    """Yields the command prefix for a new user and mount namespace with an identity mapping of users."""
     with subprocess.Popen(["unshare", "--user", "--mount", "sh", "-c", "echo; read -r _"],
                           stdin=subprocess.PIPE, stdout=subprocess.PIPE) as keeper:
         if not keeper.stdout.readline():
-            raise shell.Failure("this kernel makes no user namespaces")
+            raise shell.Failure("this kernel does not allow user namespaces")
         for name in ("uid_map", "gid_map"):
             Path(f"/proc/{keeper.pid}/{name}").write_text(Path(f"/proc/self/{name}").read_text())
         yield ["nsenter", f"--target={keeper.pid}", "--user", "--mount", f"--wd={shell.ROOT}"]

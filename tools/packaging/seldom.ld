@@ -1,4 +1,4 @@
-/* Constants that an idle agent never reads lie apart from the others, as its functions do (idle.txt). */
+/* Moves constants that an idle agent never reads into a separate section, as idle.txt does for functions. */
 SECTIONS {
     .rodata.seldom : {
         *libcli.a:*(.rodata .rodata.*)

@@ -1,4 +1,4 @@
-# shell.py - runs other programs for tools/package and tools/portability: quiet unless they fail.
+# shell.py - runs commands for tools/package and tools/portability, showing their output only on failure.
 import hashlib
 import os
 import re
@@ -13,11 +13,11 @@ ROOT = Path(__file__).resolve().parents[2]
 HERE = ROOT / "tools" / "packaging"
 JOBS = os.environ.get("KATYDID_PARALLEL", str(os.cpu_count()))
 BEGUN = time.monotonic()
-PROGRESS = re.compile(r"\[(\d+/\d+| RUN +| +OK )\]")  # of ninja and cmocka
+PROGRESS = re.compile(r"\[(\d+/\d+| RUN +| +OK )\]")  # progress lines of ninja and cmocka
 
 
 class Failure(Exception):
-    """What went wrong, for a person."""
+    """An error with a message for the user."""
 
 
 def say(text):
@@ -25,7 +25,7 @@ def say(text):
 
 
 def run(*words, cwd=None, **variables):
-    """What the command printed. `variables` are added to its environment."""
+    """Runs a command and returns its output. `variables` are added to its environment."""
     words = [str(word) for word in words]
     answer = subprocess.run(words, cwd=cwd, env={**os.environ, **variables}, stdin=subprocess.DEVNULL, check=False,
                             stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, errors="replace")
@@ -36,7 +36,7 @@ def run(*words, cwd=None, **variables):
 
 
 def install_packages(part):
-    """Those of that part of tools/packages, if any is missing."""
+    """Installs the missing packages of one section of tools/packages."""
     print(run(ROOT / "tools/install-packages", part), end="", flush=True)
 
 
@@ -51,7 +51,8 @@ def empty(folder):
 
 
 def make_once(folder, recipe, make):
-    """Calls make(folder), in an empty one, unless the folder was made whole from the same recipe: a text."""
+    """Calls make(folder) in an empty directory, unless a completed build with the same `recipe` string is already
+    there."""
     stamp = folder / ".recipe"
     if not stamp.exists() or stamp.read_text() != recipe:
         make(empty(folder))
@@ -60,7 +61,8 @@ def make_once(folder, recipe, make):
 
 
 def main(function):
-    """Ends the program with what the function returns. Nothing of the caller's habits reaches what is built."""
+    """Runs `function` and exits with its result. Resets the umask, locale and compiler variables for
+    reproducibility."""
     os.umask(0o022)
     os.environ.update(LC_ALL="C.UTF-8", TZ="UTC")
     for name in ("CC", "CFLAGS", "CPPFLAGS", "LDFLAGS", "CPATH", "LIBRARY_PATH", "PKG_CONFIG_PATH", "MAKEFLAGS"):

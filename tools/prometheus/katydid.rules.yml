@@ -1,5 +1,5 @@
-# Alerts for katydid. The label `job` is Prometheus's own and stands for the fleet; a job of katydid is `name`.
-# Every node that is scraped tells of all, so each rule first takes one value of those that differ in `instance` alone.
+# Alerting rules for katydid. The label `job` is Prometheus's own and identifies the fleet; a katydid job is `name`.
+# Every scraped node reports the whole fleet, so each rule first aggregates away the `instance` label.
 groups:
   - name: katydid
     rules:
@@ -8,10 +8,10 @@ groups:
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: "No node of {{ $labels.job }} can be scraped, so no other alert of it can fire"
+          summary: "No node of {{ $labels.job }} can be scraped, so its other alerts cannot fire"
           next: "katydid status"
 
-      # Without `for`: a job is not failing while another attempt is to follow.
+      # No `for` is needed: a job does not count as failing while a retry is pending.
       - alert: KatydidJobFailing
         expr: >-
           max by (job, name) (katydid_job_failing) > 0
@@ -28,7 +28,7 @@ groups:
           unless max by (job, name) (katydid_job_paused) == 1
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.name }} is failing, and has not ended well for more than two days"
+          summary: "{{ $labels.name }} is failing, and has not succeeded for more than two days"
           next: "katydid runs {{ $labels.name }}"
 
       - alert: KatydidNodeDown
@@ -36,7 +36,7 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.node }} is away"
+          summary: "{{ $labels.node }} is offline"
           next: "katydid members"
 
       - alert: KatydidFleetSplit
@@ -44,7 +44,7 @@ groups:
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: "The nodes that are scraped do not see the same nodes: jobs may run twice"
+          summary: "The scraped nodes disagree on which nodes are up (network partition): jobs may run twice"
           next: "katydid members"
 
       - alert: KatydidNodeSilent
@@ -54,14 +54,14 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.node }} is alive and tells no metrics: it is slow, its TCP port is closed, or its version is older"
+          summary: "{{ $labels.node }} is up but reports no metrics: it is slow, its TCP port is blocked, or it runs an older version"
           next: "katydid members"
 
       - alert: KatydidNodeRestarting
         expr: max by (job, node) (resets(katydid_uptime_seconds[1h])) > 3
         labels: {severity: warning}
         annotations:
-          summary: "The agent of {{ $labels.node }} starts again and again"
+          summary: "The agent of {{ $labels.node }} keeps restarting"
           next: "katydid status"
 
       - alert: KatydidClockWrong
@@ -71,7 +71,7 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "The clock of {{ $labels.node }} is not trusted, or seconds from those of the others"
+          summary: "The clock of {{ $labels.node }} is not trusted, or is more than 2 s off from the other nodes"
           next: "katydid clock"
 
       - alert: KatydidStorageFailing
@@ -79,10 +79,10 @@ groups:
         for: 2m
         labels: {severity: critical}
         annotations:
-          summary: "The disk of {{ $labels.node }} is full or broken"
+          summary: "The disk of {{ $labels.node }} is full or failing"
           next: "katydid status"
 
-      # The limit is a tenth of the disk and 250 MiB at most.
+      # The storage limit is a tenth of the disk, and at most 250 MiB.
       - alert: KatydidDiskLow
         expr: min by (job, node) (katydid_disk_free_bytes < katydid_storage_limit_bytes / 2)
         for: 15m

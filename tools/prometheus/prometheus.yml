@@ -1,5 +1,5 @@
-# Prometheus for one fleet. Any node answers for all; a second one is scraped so that there is an answer when the
-# first is away. Both tell the same counters: the rules and the dashboard take the larger and never add the two.
+# Prometheus configuration for one fleet. Any node reports metrics for all nodes; scrape a second one for redundancy.
+# Both report the same counters, so the rules and the dashboard take the maximum, never the sum.
 global:
   scrape_interval: 30s
   evaluation_interval: 30s
@@ -10,11 +10,11 @@ rule_files:
 scrape_configs:
   - job_name: katydid
     authorization:
-      credentials_file: katydid.token # `katydid web --token` prints it
+      credentials_file: katydid.token # printed by `katydid web --token`
     static_configs:
-      - targets: ["127.0.0.1:5280"] # an address, or a name that the agent has as --http-name
+      - targets: ["127.0.0.1:5280"] # an IP address, or a host name given to the agent with --http-name
 
-  # Each node has a token of its own, so the second is a scrape of its own. Its label `job` says that it is the same fleet.
+  # Each node has its own token, so a second node needs its own scrape job. The `job` label assigns it to the same fleet.
   # - job_name: katydid-second
   #   authorization:
   #     credentials_file: katydid-second.token

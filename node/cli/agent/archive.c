@@ -12,8 +12,8 @@
 #include "node/io/file.h"
 #include "proto/limits.h"
 
-#define KIN   "katydid-backup-"
-#define MAGIC KIN "1\n"
+#define MAGIC_PREFIX "katydid-backup-"
+#define MAGIC        MAGIC_PREFIX "1\n"
 
 enum {
     KEY_SIZE = crypto_secretstream_xchacha20poly1305_KEYBYTES,
@@ -55,13 +55,14 @@ int archive_begin(struct archive_writer *writer, FILE *file, const char *passphr
 {
     uint8_t key[KEY_SIZE], sealed[PASSPHRASE_SEALED_SIZE], header[HEADER_SIZE];
     if (!passphrase[0])
-        return print_failure("an empty passphrase seals nothing; choose one");
+        return print_failure("the backup passphrase must not be empty");
     clock_entropy(key, sizeof key);
     bool is_sealed = passphrase_seal(passphrase, key, sealed);
     crypto_secretstream_xchacha20poly1305_init_push(&writer->stream, header, key);
     sodium_memzero(key, sizeof key);
     if (!is_sealed)
-        return print_failure("not enough memory to seal the backup; make it on a larger machine");
+        return print_failure(
+            "not enough memory to encrypt the backup; create it on a machine with more memory");
     writer->file = file;
     fputs(MAGIC, file);
     fwrite(sealed, 1, sizeof sealed, file);
@@ -69,7 +70,7 @@ int archive_begin(struct archive_writer *writer, FILE *file, const char *passphr
     return COMMAND_DONE;
 }
 
-static void push(struct archive_writer *writer, struct bytes plain, uint8_t tag)
+static void write_item(struct archive_writer *writer, struct bytes plain, uint8_t tag)
 {
     size_t size = plain.size + SEAL_SIZE;
     uint8_t *sealed = base_alloc(4 + size, 1);
@@ -85,30 +86,32 @@ void archive_add(struct archive_writer *writer, enum archive_kind kind, struct b
     struct buffer plain = {0};
     buffer_add_u8(&plain, (uint8_t)kind);
     buffer_add(&plain, item.data, item.size);
-    push(writer, buffer_view(&plain), 0);
+    write_item(writer, buffer_view(&plain), 0);
     wipe(&plain);
 }
 
 void archive_end(struct archive_writer *writer)
 {
-    push(writer, bytes_of("", 1), LAST);
+    write_item(writer, bytes_of("", 1), LAST);
     sodium_memzero(&writer->stream, sizeof writer->stream);
 }
 
 // ---- reading ----
 
-static bool begins_with(const struct buffer *file, const char *words)
+static bool begins_with(const struct buffer *file, const char *prefix)
 {
-    return file->size >= strlen(words) && memcmp(file->data, words, strlen(words)) == 0;
+    return file->size >= strlen(prefix) && memcmp(file->data, prefix, strlen(prefix)) == 0;
 }
 
 bool archive_may_replace(const char *path)
 {
     CLEANUP(buffer_deinit) struct buffer head = {0};
-    return file_load(path, strlen(KIN), &head) == 0 && (!head.size || begins_with(&head, KIN));
+    return file_load(path, strlen(MAGIC_PREFIX), &head) == 0 &&
+           (!head.size || begins_with(&head, MAGIC_PREFIX));
 }
 
-// Of any size, for `backup` writes any; but only what begins like one.
+// Reads a backup file into `out`. There is no size limit, so the magic string is checked before the rest is
+// read.
 static int load(const char *path, struct buffer *out)
 {
     int file = strcmp(path, "-") == 0 ? dup(STDIN_FILENO) : open(path, O_RDONLY | O_CLOEXEC | O_NOCTTY);
@@ -119,15 +122,15 @@ static int load(const char *path, struct buffer *out)
         close(file);
     if (error)
         return print_failure("%s: %s", path, strerror(-error));
-    if (out->size < strlen(MAGIC) || !begins_with(out, KIN))
-        return print_failure("%s was not made by `katydid backup`; a job file is for `katydid apply`", path);
+    if (out->size < strlen(MAGIC) || !begins_with(out, MAGIC_PREFIX))
+        return print_failure("%s is not a katydid backup; to load a job file, use `katydid apply`", path);
     if (!begins_with(out, MAGIC))
-        return print_failure("%s was made by a later version of katydid; install that one", path);
+        return print_failure("%s was created by a later version of katydid; upgrade to read it", path);
     return COMMAND_DONE;
 }
 
-// Each item takes the place of its sealed form. False: the last one was not reached.
-static bool pull_all(struct archive *archive, struct reader *reader, const uint8_t key[KEY_SIZE])
+// Decrypts every item in place. Returns false if the stream is corrupt or truncated.
+static bool decrypt_items(struct archive *archive, struct reader *reader, const uint8_t key[KEY_SIZE])
 {
     crypto_secretstream_xchacha20poly1305_state stream;
     uint8_t header[HEADER_SIZE], tag = 0, *plain = base_alloc(ITEM_SIZE_MAX, 1);
@@ -158,10 +161,10 @@ static int unseal(struct archive *archive, const char *path, const char *passphr
     (void)reader_bytes(&reader, strlen(MAGIC));
     reader_copy(&reader, sealed, sizeof sealed);
     if (!reader.failed && !passphrase_open(passphrase, sealed, key))
-        return print_failure("%s: the passphrase does not open it", path);
-    bool is_whole = !reader.failed && pull_all(archive, &reader, key);
+        return print_failure("%s: wrong passphrase", path);
+    bool is_intact = !reader.failed && decrypt_items(archive, &reader, key);
     sodium_memzero(key, sizeof key);
-    return is_whole ? COMMAND_DONE : print_failure("%s is cut short or damaged; take another backup", path);
+    return is_intact ? COMMAND_DONE : print_failure("%s is truncated or damaged; use another backup", path);
 }
 
 int archive_open(const struct command_line *line, const char *path, struct archive *ret_archive)

@@ -53,7 +53,7 @@ struct effect_write *birth_add_record(struct birth_records *records, const struc
     return &records->writes[records->count - 1];
 }
 
-// Under the name by which the core keeps the members it has met.
+// The key must match the one under which the core stores known members.
 void birth_add_member(struct birth_records *records, struct bytes envelope)
 {
     const struct node_id signer = parse(envelope).signer;
@@ -70,23 +70,24 @@ void birth_records_deinit(struct birth_records *records)
     arena_deinit(&records->arena);
 }
 
-// In runner/, where nobody else can lay a trap for SQLite.
+// Creates the store in runner/, where no other user can plant a file or symlink for SQLite to open.
 static int make_store(const struct agent_dir *dir, const struct birth_records *records)
 {
     char path[PATH_MAX];
     struct store *store = NULL;
     if (snprintf(path, sizeof path, "%s/runner/" STORE_FILE, dir->path) >= (int)sizeof path)
         return -ENAMETOOLONG;
-    unlinkat(dir->runner, STORE_FILE, 0); // of a try before
+    unlinkat(dir->runner, STORE_FILE, 0); // left over from an earlier attempt
     int outcome = store_open(path, &(struct store_options){0}, &store);
     if (!outcome)
         outcome = store_write_now(store, records->writes, records->count);
     store_close(store);
-    bool is_log_left = unlinkat(dir->runner, STORE_FILE "-wal", 0) == 0; // no room to copy it into the file
+    // A leftover WAL means that the disk is full
+    bool is_log_left = unlinkat(dir->runner, STORE_FILE "-wal", 0) == 0;
     return outcome == STORE_FULL || is_log_left ? -ENOSPC : outcome ? -EIO : 0;
 }
 
-static int hand_over(const struct agent_dir *dir, const char *name)
+static int move_to_net(const struct agent_dir *dir, const char *name)
 {
     bool is_done = fchmodat(dir->runner, name, 0600, 0) == 0 &&
                    fchownat(dir->runner, name, dir->network_user, dir->network_group, 0) == 0 &&
@@ -94,37 +95,38 @@ static int hand_over(const struct agent_dir *dir, const char *name)
     return is_done ? 0 : -errno;
 }
 
-// Where there is no room for them now, the agent tries again.
+// Creates the ballast files that reserve disk space. If the disk is too full, the agent retries later.
 static void make_ballasts(const struct agent_dir *dir)
 {
-    if (ballast_make(dir->runner) && hand_over(dir, BALLAST_FILE) == 0)
+    if (ballast_make(dir->runner) && move_to_net(dir, BALLAST_FILE) == 0)
         (void)ballast_make(dir->runner);
 }
 
-static int rename_any(int directory, const char *from, const char *to)
+static int rename_if_exists(int directory, const char *from, const char *to)
 {
     return renameat(directory, from, directory, to) == 0 || errno == ENOENT ? 0 : -errno;
 }
 
-// Of a node whose runner/ was removed: its history may be wanted.
-static int put_store_aside(int directory)
+// Renames an existing store to former-N.db. It belongs to a node whose runner/ was removed, and the user may
+// still want its history.
+static int rename_old_store(int directory)
 {
     char file[32], log[sizeof file + 4];
     unsigned number = 0;
     do {
         snprintf(file, sizeof file, "former-%u.db", ++number);
         snprintf(log, sizeof log, "%s-wal", file);
-    } while (file_is_there(directory, file) || file_is_there(directory, log));
-    int error = rename_any(directory, STORE_FILE, file);
-    return error ? error : rename_any(directory, STORE_FILE "-wal", log);
+    } while (file_exists(directory, file) || file_exists(directory, log));
+    int error = rename_if_exists(directory, STORE_FILE, file);
+    return error ? error : rename_if_exists(directory, STORE_FILE "-wal", log);
 }
 
 static int save_store(const struct agent_dir *dir, const struct birth_records *records)
 {
     int error = make_store(dir, records);
     if (!error)
-        error = put_store_aside(dir->net);
-    return error ? error : hand_over(dir, STORE_FILE);
+        error = rename_old_store(dir->net);
+    return error ? error : move_to_net(dir, STORE_FILE);
 }
 
 // The network process owns the directory, so an existing entry of that name is replaced and never opened.
@@ -151,15 +153,17 @@ int birth_save(const struct agent_dir *dir, const struct birth *birth)
     return COMMAND_DONE;
 }
 
-// What proves to the runner that this node belongs to the fleet. free() it.
-static struct bytes *prove(const struct directory *directory, const struct node_id *self, size_t *ret_count)
+// Returns the records that prove to the runner that this node belongs to the fleet. The caller frees the
+// array.
+static struct bytes *collect_proof(const struct directory *directory, const struct node_id *self,
+                                   size_t *ret_count)
 {
     CLEANUP(record_queue_deinit) struct record_queue queue = {0};
     struct record_id id;
     struct bytes *views = NULL;
     size_t capacity = 0;
     directory_prove(directory, self, &queue);
-    while (record_queue_take(&queue, &id))
+    while (record_queue_pop(&queue, &id))
         *APPEND(views, *ret_count, capacity) = directory_record_bytes(directory_find_record(directory, &id));
     return views;
 }
@@ -186,7 +190,7 @@ int birth_save_member(const struct agent_dir *dir, const struct birth_known *kno
     const struct node_id self = node_id_of(&key);
     size_t node_count = 0;
     add_known(records, known);
-    struct bytes *node = prove(known->directory, &self, &node_count);
+    struct bytes *node = collect_proof(known->directory, &self, &node_count);
     struct bytes *authority = base_alloc(log->entry_count + 1, sizeof *authority);
     for (size_t i = 0; i < log->entry_count; i++)
         authority[i] = buffer_view(&log->entries[i]->envelope);

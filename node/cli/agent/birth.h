@@ -1,4 +1,4 @@
-// birth.h - what `init` and `join` have in common: a node's first files.
+// birth.h - creates the initial files of a new node; shared by `init` and `join`.
 #ifndef NODE_CLI_AGENT_BIRTH_H
 #define NODE_CLI_AGENT_BIRTH_H
 
@@ -7,43 +7,45 @@
 #include "node/io/runner/disk/agent_keys.h"
 #include "node/io/runner/trust/evidence.h"
 
-enum { BIRTH_WEIGHT = 100 }; // of a node that an operator makes a member
+enum { BIRTH_WEIGHT = 100 }; // placement weight of a node that an operator adds directly
 
-// Appends the node's keys record (kind 12), which names what it came in by.
+// Signs the node's keys record (kind 12), which refers to the node's admission record, and appends it to
+// `out`. Returns the id of the new record.
 struct record_id birth_sign_keys(const struct agent_keys *keys, const struct record_id *admission,
                                  struct buffer *out);
 
-// What the node's store begins with. Zeroed: nothing.
+// The initial contents of the node's store. A zeroed struct is empty.
 struct birth_records {
     struct effect_write *writes; // owned
     size_t count, capacity;
     struct arena arena;
 };
 
-// A verified record of kinds 01-23, and the alive record of a member. The bytes are borrowed; what is
-// returned may be changed until the next is added.
+// birth_add_record() adds a verified record of kinds 01-23, and birth_add_member() a member's alive record.
+// The bytes are borrowed. The returned write may be modified until the next one is added.
 struct effect_write *birth_add_record(struct birth_records *records, const struct hash *id,
                                       struct bytes envelope);
 void birth_add_member(struct birth_records *records, struct bytes envelope);
 void birth_records_deinit(struct birth_records *records);
 
 struct birth {
-    const struct agent_keys *keys; // with their fleet
+    const struct agent_keys *keys; // the node's keys, with the fleet id set
     const struct birth_records *records;
-    struct bytes seeds;           // text: addresses where others are found, one a line
-    struct evidence_first runner; // what the runner believes
+    struct bytes seeds;             // addresses of other nodes as text, one per line
+    struct evidence_initial runner; // the runner's initial verified records
 };
 
-// Writes net/keys, the store, net/seeds and the runner's files; the pin is last, with it a node lives there.
-// COMMAND_FAILED, said on stderr.
+// Writes net/keys, the store, net/seeds and the runner's files. The pin file is written last because it marks
+// the directory as set up. On error, prints a message and returns COMMAND_FAILED.
 int birth_save(const struct agent_dir *dir, const struct birth *birth) WARN_UNUSED;
 
-struct birth_known { // verified
+struct birth_known { // verified state of an existing fleet
     const struct authority_log *log;
-    struct directory *directory; // has this node
+    struct directory *directory; // node directory, which must include this node
 };
 
-// The same for a node of a fleet that is older than it. What is known is added to `records`.
+// Like birth_save(), for a node that joins an existing fleet. First adds the authority log and node records
+// in `known` to `records`.
 int birth_save_member(const struct agent_dir *dir, const struct birth_known *known,
                       const struct agent_keys *keys, struct birth_records *records,
                       struct bytes seeds) WARN_UNUSED;

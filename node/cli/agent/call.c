@@ -11,7 +11,7 @@
 
 enum { FINISH_MS = 2000 };
 
-// Waits until the socket can do what `events` say.
+// Waits until the socket is ready for the poll() `events`. Returns -ETIMEDOUT at `until_ms`.
 static int wait_for(int socket, short events, uint64_t until_ms)
 {
     for (;;) {
@@ -27,8 +27,9 @@ static int wait_for(int socket, short events, uint64_t until_ms)
     }
 }
 
-// The socket, which can be written once it is known what came of it; or -errno.
-static int begin(const struct address *to)
+// Starts a non-blocking connect. Returns the socket, which becomes writable when the attempt completes, or
+// -errno.
+static int start_connect(const struct address *to)
 {
     struct sockaddr_storage address;
     socklen_t size = to->ip_size == 4 ? sizeof(struct sockaddr_in) : sizeof(struct sockaddr_in6);
@@ -44,7 +45,7 @@ static int begin(const struct address *to)
     return -error;
 }
 
-static int outcome_of(int socket)
+static int connect_result(int socket)
 {
     int error = 0;
     socklen_t size = sizeof error;
@@ -53,11 +54,11 @@ static int outcome_of(int socket)
 
 int call_open(const struct address *to, int *ret_socket)
 {
-    int connection = begin(to);
+    int connection = start_connect(to);
     if (connection < 0)
         return connection;
     int outcome = wait_for(connection, POLLOUT, clock_now_ms() + CALL_CONNECT_MS);
-    if (outcome || (outcome = outcome_of(connection))) {
+    if (outcome || (outcome = connect_result(connection))) {
         close(connection);
         return outcome;
     }
@@ -70,14 +71,14 @@ void call_try_all(struct call_try *tries, size_t count)
     int sockets[CALL_TRY_COUNT_MAX];
     assert(count <= COUNT_OF(sockets));
     for (size_t i = 0; i < count; i++)
-        tries[i].outcome = sockets[i] = begin(&tries[i].to);
+        tries[i].outcome = sockets[i] = start_connect(&tries[i].to);
     const uint64_t until_ms = clock_now_ms() + CALL_CONNECT_MS;
     for (size_t i = 0; i < count; i++) {
         if (sockets[i] < 0)
             continue;
-        // When one has used up the time, the others have had as much.
+        // The connects run in parallel, so one deadline gives each of them the full timeout.
         int outcome = wait_for(sockets[i], POLLOUT, until_ms);
-        tries[i].outcome = outcome ? outcome : outcome_of(sockets[i]);
+        tries[i].outcome = outcome ? outcome : connect_result(sockets[i]);
         close(sockets[i]);
     }
 }
@@ -102,9 +103,9 @@ int call_send(int socket, struct buffer *data)
     return 0;
 }
 
-int call_receive(int socket, uint64_t patience_ms, struct call_data *ret_data)
+int call_receive(int socket, uint64_t timeout_ms, struct call_data *ret_data)
 {
-    uint64_t until_ms = clock_now_ms() + patience_ms;
+    uint64_t until_ms = clock_now_ms() + timeout_ms;
     for (;;) {
         int outcome = wait_for(socket, POLLIN, until_ms);
         if (outcome)
@@ -122,9 +123,9 @@ int call_receive(int socket, uint64_t patience_ms, struct call_data *ret_data)
 void call_finish(int socket)
 {
     uint64_t until_ms = clock_now_ms() + FINISH_MS;
-    char scrap[512];
+    char discard[512];
     ssize_t size = 1;
     shutdown(socket, SHUT_WR);
     while (size > 0 && clock_now_ms() < until_ms && wait_for(socket, POLLIN, until_ms) == 0)
-        size = recv(socket, scrap, sizeof scrap, 0);
+        size = recv(socket, discard, sizeof discard, 0);
 }

@@ -1,6 +1,6 @@
-// call.h - one TCP connection of a command to another machine: blocking, but never for ever.
+// call.h - a blocking TCP client with timeouts, for commands that contact another machine.
 //
-// Every function returns 0 or -errno; -ETIMEDOUT when the other side let the time pass.
+// Functions return 0 or -errno, in particular -ETIMEDOUT if the peer does not respond in time.
 #ifndef NODE_CLI_AGENT_CALL_H
 #define NODE_CLI_AGENT_CALL_H
 
@@ -10,7 +10,7 @@
 enum {
     CALL_CONNECT_MS = 4000,
     CALL_SEND_MS = 10000,
-    CALL_TRY_COUNT_MAX = 512, // half of the descriptors that a process mostly may have
+    CALL_TRY_COUNT_MAX = 512, // half of the usual limit of 1024 open files
     CALL_ROOM = 16 * 1024,
 };
 
@@ -19,21 +19,23 @@ struct call_data {
     size_t size;
 };
 
-// *ret_socket is the caller's to close.
+// Connects to `to` within CALL_CONNECT_MS. The caller closes *ret_socket.
 int call_open(const struct address *to, int *ret_socket) WARN_UNUSED;
 
 struct call_try {
     struct address to;
-    int outcome; // as of call_open
+    int outcome; // 0 or -errno, as returned by call_open()
 };
-// Connects to all at once and hangs up, within CALL_CONNECT_MS.
+// Tests reachability: connects to all addresses in parallel and closes the connections. Takes at most
+// CALL_CONNECT_MS.
 void call_try_all(struct call_try *tries, size_t count);
 
-// Sends all of it and clears the buffer.
+// Sends the whole buffer and then clears it.
 int call_send(int socket, struct buffer *data) WARN_UNUSED;
-// What comes within `patience_ms`, at least one byte; of size 0 when the other side has closed.
-int call_receive(int socket, uint64_t patience_ms, struct call_data *ret_data) WARN_UNUSED;
-// Says that nothing more comes and waits until the other side has read it all, or some seconds.
+// Waits up to `timeout_ms` for data and receives at least one byte. A size of 0 means that the peer closed
+// the connection.
+int call_receive(int socket, uint64_t timeout_ms, struct call_data *ret_data) WARN_UNUSED;
+// Shuts down the sending side and waits up to 2 s for the peer to read everything and close the connection.
 void call_finish(int socket);
 
 #endif

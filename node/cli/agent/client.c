@@ -19,46 +19,48 @@ enum {
     RECONNECT_COUNT_MAX = 50,
 };
 
-static bool is_empty(const char *directory)
+static bool has_no_node(const char *directory)
 {
-    int folder = open(directory, O_PATH | O_DIRECTORY | O_CLOEXEC);
-    bool has_none = folder < 0 || (faccessat(folder, "runner/pin", F_OK, 0) != 0 && errno == ENOENT);
-    if (folder >= 0)
-        close(folder);
+    int dir_fd = open(directory, O_PATH | O_DIRECTORY | O_CLOEXEC);
+    bool has_none = dir_fd < 0 || (faccessat(dir_fd, "runner/pin", F_OK, 0) != 0 && errno == ENOENT);
+    if (dir_fd >= 0)
+        close(dir_fd);
     return has_none;
 }
 
-static int refuse_connect(const char *directory, int error)
+static int fail_connect(const char *directory, int error)
 {
     if (error == EACCES || error == EPERM)
         return print_status(COMMAND_NO_AGENT,
-                            "%s belongs to somebody else; run this as its owner or as root, or have them "
-                            "start the agent with `--group NAME` for a group that you are in",
+                            "%s belongs to another user; run this as that user or as root, or start the "
+                            "agent with `--group NAME` for a group that you are in",
                             directory);
-    if (is_empty(directory))
-        return print_status(COMMAND_NO_AGENT,
-                            "no node lives at %s: `katydid init` makes a fleet, `katydid join` with a token "
-                            "of `katydid invite` enters one; or name another place with --dir",
-                            directory);
+    if (has_no_node(directory))
+        return print_status(
+            COMMAND_NO_AGENT,
+            "no node is set up in %s: create a fleet with `katydid init`, join one with `katydid join` and a "
+            "token from `katydid invite`, or choose another directory with --dir",
+            directory);
     const struct manager *manager = manager_find_running();
     if (manager && manager_serves(manager, directory))
-        return print_status(COMMAND_NO_AGENT, "no agent runs at %s; `%s` says why, `%s` starts it", directory,
-                            manager->log, manager->start);
-    return print_status(COMMAND_NO_AGENT, "no agent runs at %s; start it with `katydid agent --dir %s`",
+        return print_status(COMMAND_NO_AGENT,
+                            "no agent is running in %s; see `%s` for the reason, or start it with `%s`",
+                            directory, manager->log, manager->start);
+    return print_status(COMMAND_NO_AGENT, "no agent is running in %s; start it with `katydid agent --dir %s`",
                         directory, directory);
 }
 
-// A socket's address has 108 characters; a deeper DIR is reached through its descriptor.
+// Connects through /proc/self/fd, because a Unix socket path is limited to 108 bytes and DIR may be longer.
 int client_connect(const char *directory, const char *name, int type, int *ret_socket)
 {
     struct sockaddr_un address = {.sun_family = AF_UNIX};
-    int folder = open(directory, O_PATH | O_DIRECTORY | O_CLOEXEC);
-    if (folder < 0)
+    int dir_fd = open(directory, O_PATH | O_DIRECTORY | O_CLOEXEC);
+    if (dir_fd < 0)
         return -errno;
-    snprintf(address.sun_path, sizeof address.sun_path, "/proc/self/fd/%d/%s", folder, name);
+    snprintf(address.sun_path, sizeof address.sun_path, "/proc/self/fd/%d/%s", dir_fd, name);
     int fd = socket(AF_UNIX, type | SOCK_CLOEXEC, 0);
     int error = fd < 0 || connect(fd, (const struct sockaddr *)&address, sizeof address) ? -errno : 0;
-    close(folder);
+    close(dir_fd);
     if (error && fd >= 0)
         close(fd);
     if (!error)
@@ -75,7 +77,7 @@ int client_open(const struct command_line *line, struct client *ret_client)
 {
     *ret_client = (struct client){.socket = -1, .directory = place_agent(line)};
     int error = connect_control(ret_client->directory, &ret_client->socket);
-    return error ? refuse_connect(ret_client->directory, -error) : COMMAND_DONE;
+    return error ? fail_connect(ret_client->directory, -error) : COMMAND_DONE;
 }
 
 bool client_open_quietly(const char *directory, struct client *ret_client)
@@ -97,7 +99,7 @@ void client_close(struct client *client)
     *client = (struct client){.socket = -1};
 }
 
-// Stops when the agent does not take it: that shows when the answer is read.
+// Writes the request to the socket. A write error is ignored here and surfaces when the reply is read.
 static void write_request(const struct client *client)
 {
     struct bytes rest = buffer_view(&client->request);
@@ -119,16 +121,16 @@ void client_send(struct client *client, const struct control_request *request)
     buffer_add_u32(&client->request, (uint32_t)message.size);
     buffer_add(&client->request, message.data, message.size);
     buffer_clear(&client->input);
-    client->taken_size = 0;
+    client->decoded_size = 0;
     client->reply_count = 0;
     client->reconnect_count = 0;
-    client->is_ended = client->is_cut = false;
+    client->is_ended = client->is_truncated = false;
     client->end = (struct control_reply){.text = ""};
     write_request(client);
 }
 
-// Returns false, for whoever has no more to give then.
-static bool end_here(struct client *client, const char *text)
+// Ends the request with COMMAND_FAILED and the error message `text`. Always returns false.
+static bool fail_request(struct client *client, const char *text)
 {
     client->is_ended = true;
     client->end = (struct control_reply){
@@ -136,14 +138,14 @@ static bool end_here(struct client *client, const char *text)
     return false;
 }
 
-// Bytes have come: true. Otherwise the request has ended with a text.
+// Waits until the socket is readable. On a timeout or an error, fails the request and returns false.
 static bool wait_for_bytes(struct client *client)
 {
     uint64_t start_ms = clock_now_ms();
-    bool is_said = false;
+    bool is_notified = false;
     if (client->wait)
         return client->wait(client->wait_context, client->socket) ||
-               end_here(client, "the answer was given up");
+               fail_request(client, "the request was cancelled");
     for (;;) {
         struct pollfd poll_fd = {.fd = client->socket, .events = POLLIN};
         uint64_t waited_ms = clock_now_ms() - start_ms;
@@ -151,58 +153,60 @@ static bool wait_for_bytes(struct client *client)
         if (ready > 0)
             return true;
         if (ready < 0 && errno != EINTR)
-            return end_here(client, "waiting for the agent failed");
-        if (client->waits_for_ever)
+            return fail_request(client, "waiting for the agent failed");
+        if (client->no_timeout)
             continue;
-        if (waited_ms >= CLIENT_NOTICE_MS && !is_said && client->awaited)
+        if (waited_ms >= CLIENT_NOTICE_MS && !is_notified && client->awaited)
             print_notice("waiting for %s ...", client->awaited);
-        else if (waited_ms >= CLIENT_NOTICE_MS && !is_said)
+        else if (waited_ms >= CLIENT_NOTICE_MS && !is_notified)
             print_notice("waiting for the agent at %s to answer ...", client->directory);
-        is_said = is_said || waited_ms >= CLIENT_NOTICE_MS;
+        is_notified = is_notified || waited_ms >= CLIENT_NOTICE_MS;
         if (waited_ms >= CLIENT_ANSWER_MS)
-            return end_here(client, "the agent does not answer; is it stopped? its log says more");
+            return fail_request(
+                client, "the agent does not respond; check that it is not suspended, and see its log");
     }
 }
 
-// The agent went away. Before its first reply the request may be repeated: it changes nothing twice.
+// Reconnects and resends the request after the agent closed the connection. Requests are idempotent, so this
+// is safe as long as no reply has arrived.
 static bool reconnect(struct client *client)
 {
-    client->is_cut = client->reply_count > 0;
-    if (client->is_cut)
-        return end_here(client, "the agent went away in the middle of its answer; try again");
+    client->is_truncated = client->reply_count > 0;
+    if (client->is_truncated)
+        return fail_request(client, "the agent disconnected in the middle of its response; try again");
     if (client->reconnect_count++ >= RECONNECT_COUNT_MAX)
-        return end_here(
-            client,
-            "the agent keeps closing the connection: perhaps too many commands talk to it; its log says why");
+        return fail_request(client, "the agent keeps closing the connection, perhaps because too many "
+                                    "commands are connected; see its log");
     poll(NULL, 0, 100);
     close(client->socket);
     client->socket = -1;
     if (connect_control(client->directory, &client->socket))
-        return end_here(client,
-                        "the agent stopped before it answered; start it again and repeat the command");
+        return fail_request(client,
+                            "the agent stopped before it answered; start it again and repeat the command");
     buffer_clear(&client->input);
-    client->taken_size = 0;
+    client->decoded_size = 0;
     write_request(client);
     return true;
 }
 
-// One whole message at the front of the input.
+// Reads from the socket until the input buffer holds a complete message, and returns that message.
 static bool fill_message(struct client *client, struct bytes *ret_message)
 {
     for (;;) {
         struct reader reader = reader_of(buffer_view(&client->input));
-        (void)reader_bytes(&reader, client->taken_size);
+        (void)reader_bytes(&reader, client->decoded_size);
         uint32_t size = reader_u32(&reader);
         if (!reader.failed && size > LIMIT_CONTROL_FRAME_SIZE_MAX)
-            return end_here(client, "what answers at the control socket is not an agent of this version");
+            return fail_request(
+                client, "invalid response on the control socket; the agent may be a different version");
         struct bytes message = reader_bytes(&reader, size);
         if (!reader.failed) {
             *ret_message = message;
             return true;
         }
         uint8_t part[64 * 1024];
-        buffer_drop_front(&client->input, client->taken_size);
-        client->taken_size = 0;
+        buffer_drop_front(&client->input, client->decoded_size);
+        client->decoded_size = 0;
         if (!wait_for_bytes(client))
             return false;
         ssize_t got = recv(client->socket, part, sizeof part, 0);
@@ -213,25 +217,27 @@ static bool fill_message(struct client *client, struct bytes *ret_message)
     }
 }
 
-// Decodes the front message into `arena` and drops it.
-static bool take_reply(struct client *client, struct control_reply *ret_reply)
+// Reads the next message and decodes it into `client->arena`.
+static bool read_reply(struct client *client, struct control_reply *ret_reply)
 {
     struct bytes message;
     if (!fill_message(client, &message))
         return false;
     arena_deinit(&client->arena);
     int outcome = control_reply_decode(message, &client->arena, ret_reply);
-    client->taken_size += 4 + message.size;
+    client->decoded_size += 4 + message.size;
     client->reply_count++;
     if (outcome)
-        return end_here(client, "the agent's answer makes no sense; are agent and command of one version?");
+        return fail_request(
+            client,
+            "cannot decode the agent's response; check that the agent and this command are the same version");
     return true;
 }
 
 static bool next(struct client *client, struct control_reply *ret_reply)
 {
     struct control_reply reply;
-    if (client->is_ended || !take_reply(client, &reply))
+    if (client->is_ended || !read_reply(client, &reply))
         return false;
     if (reply.last) {
         arena_deinit(&client->end_arena);
@@ -268,7 +274,7 @@ static void notice_unreachable(const struct control_reply *end)
         size_t used = strlen(names);
         snprintf(names + used, sizeof names - used, "%s%s", i ? ", " : "", end->unreachable[i]);
     }
-    print_notice("answered in part: %s could not be asked and may know more", names);
+    print_notice("%s could not be reached; the result may be incomplete", names);
 }
 
 int client_end(struct client *client)
@@ -283,17 +289,17 @@ int client_end(struct client *client)
     return status;
 }
 
-static void skip(struct client *client)
+static void skip_replies(struct client *client)
 {
     struct control_reply reply;
     while (next(client, &reply))
         ;
 }
 
-int client_tell(struct client *client, const struct control_request *request)
+int client_execute(struct client *client, const struct control_request *request)
 {
     client_send(client, request);
-    skip(client);
+    skip_replies(client);
     return (int)client->end.exit_status;
 }
 
@@ -304,7 +310,7 @@ bool client_find(struct client *client, const struct control_request *request, e
     bool is_found = client_next(client, kind, ret_reply);
     if (is_found)
         client_keep(client);
-    skip(client);
+    skip_replies(client);
     return is_found;
 }
 
@@ -317,8 +323,8 @@ int client_ask(struct client *client, const struct control_request *request, enu
         return COMMAND_DONE;
     if (status != COMMAND_DONE)
         return status;
-    return print_failure(
-        "the agent does not tell what it was asked for; are agent and command of one version?");
+    return print_failure("the agent did not send the requested data; check that the agent and this command "
+                         "are the same version");
 }
 
 int client_ask_self(struct client *client, struct control_reply *ret_reply)

@@ -1,7 +1,7 @@
-// client.h - talking to the agent over DIR/control.
+// client.h - client for the agent's control socket, DIR/control.
 //
-// The runner holds the socket, so a request waits through a restart of the network process. Says on
-// stderr what it waits for when that takes long, and gives up after CLIENT_ANSWER_MS.
+// The runner process holds the socket, so a request survives a restart of the network process. The client
+// prints a notice to stderr if a reply is slow, and times out after CLIENT_ANSWER_MS.
 #ifndef NODE_CLI_AGENT_CLIENT_H
 #define NODE_CLI_AGENT_CLIENT_H
 
@@ -13,57 +13,59 @@ enum {
     CLIENT_ANSWER_MS = 60000,
 };
 
-// Returns when the socket has bytes; false: the answer is given up.
+// Callback that blocks until the socket is readable. Returns false to abandon the request.
 typedef bool client_wait(void *context, int socket);
 
 struct client {
-    char *directory; // owned: DIR
+    char *directory; // owned; the node's state directory (DIR)
     int socket;
-    bool waits_for_ever; // no limit on the next replies: follow, wait
-    const char *awaited; // what a slow answer waits for, in words; NULL: the agent
-    client_wait *wait;   // for who has more to look after, and says itself what is slow; may be NULL
+    bool no_timeout;     // disables the reply timeout, for commands that follow or wait
+    const char *awaited; // text for the "waiting for ..." notice, or NULL to name the agent
+    client_wait *wait;   // optional replacement for the built-in wait and its notices
     void *wait_context;
     struct buffer input;   // owned
-    size_t taken_size;     // of it: replies that were decoded
-    struct arena arena;    // of the reply handed out last
-    struct arena kept;     // of what client_ask handed out
-    struct buffer request; // sent again when the agent restarts before it has answered
+    size_t decoded_size;   // number of bytes of `input` that are already decoded
+    struct arena arena;    // memory of the reply that was returned last
+    struct arena kept;     // memory of the reply saved by client_keep()
+    struct buffer request; // encoded request; resent if the agent restarts before it replies
     size_t reply_count;
-    unsigned reconnect_count; // since the request was sent
+    unsigned reconnect_count; // reconnects since the request was sent
     bool is_ended;
-    bool is_cut; // by an agent that went away in the middle of its answer
+    bool is_truncated; // true if the agent disconnected in the middle of its response
     struct arena end_arena;
-    struct control_reply end; // the last reply, once client_next has returned false
+    struct control_reply end; // the final reply; valid once client_next() has returned false
 };
 
-// COMMAND_DONE, COMMAND_NO_AGENT or COMMAND_FAILED, said on stderr.
+// Connects to the agent. Returns COMMAND_DONE, or prints an error and returns COMMAND_NO_AGENT or
+// COMMAND_FAILED.
 int client_open(const struct command_line *line, struct client *ret_client);
-// The same of the agent at `directory`, with nothing said. client_close is needed either way.
+// Connects to the agent in `directory` without printing errors. Call client_close() even after a failure.
 bool client_open_quietly(const char *directory, struct client *ret_client);
-// Another socket below DIR, with nothing said. 0 or -errno.
+// Connects to the Unix socket `name` in `directory`. Returns 0 or -errno and prints nothing.
 int client_connect(const char *directory, const char *name, int type, int *ret_socket) WARN_UNUSED;
-void client_close(struct client *client); // safe on a zeroed one
+void client_close(struct client *client); // safe on a zeroed struct
 
 void client_send(struct client *client, const struct control_request *request);
-// The next reply of this kind, valid until the next call; false at the end. CONTROL_REPLY_END: of any kind.
+// Reads the next reply of the given kind (any kind for CONTROL_REPLY_END). The reply is valid until the next
+// call. Returns false at the end of the response.
 bool client_next(struct client *client, enum control_reply_kind kind, struct control_reply *ret_reply);
-// What client_next gave last stays valid until the next client_send.
+// Keeps the reply that client_next() returned last valid until the next client_send().
 void client_keep(struct client *client);
-// After client_next returned false: the exit status the agent gave. Its text is said on stderr, and so
-// are the names of nodes that could not be asked.
+// Returns the exit status that the agent sent; call it after client_next() returned false. Prints the agent's
+// message, or the names of unreachable nodes, to stderr.
 int client_end(struct client *client);
 
-// Sends, and skips all that is answered. Returns the exit status the agent gave, of which nothing is said
-// yet.
-int client_tell(struct client *client, const struct control_request *request);
-// The same, but for the first reply of this kind, which lives until the next client_send. False: none came.
+// Sends a request and discards the replies. Returns the exit status that the agent sent and prints nothing.
+int client_execute(struct client *client, const struct control_request *request);
+// Sends a request and returns the first reply of the given kind, which is valid until the next client_send().
+// Returns false if there is no such reply. Prints nothing.
 bool client_find(struct client *client, const struct control_request *request, enum control_reply_kind kind,
                  struct control_reply *ret_reply);
-// As client_find. COMMAND_DONE where there was one, whatever exit status the agent gave; all that is to be
-// said is said on stderr.
+// Like client_find(), but prints errors to stderr and returns a command_status. Returns COMMAND_DONE if a
+// matching reply arrived, regardless of the agent's exit status.
 int client_ask(struct client *client, const struct control_request *request, enum control_reply_kind kind,
                struct control_reply *ret_reply);
-// The status of the agent alone, which asks no other node for it.
+// Requests the status of the local agent only; no other node is queried.
 int client_ask_self(struct client *client, struct control_reply *ret_reply);
 
 #endif

@@ -10,7 +10,7 @@
 #include "node/core/cause/upstream.h"
 #include "proto/typo.h"
 
-enum { GUESS_COUNT_MAX = 256 }; // of thousands of jobs each may miss one
+enum { GUESS_COUNT_MAX = 256 }; // limits the cost of typo suggestions in large job tables
 
 static int compare(const struct tree_node *node, const void *name)
 {
@@ -22,8 +22,8 @@ static struct cycle_job *find(const struct cycle *cycle, const char *name)
     return tree_find(&cycle->jobs, name);
 }
 
-// In the order of names; NULL: the first, or no more.
-static struct cycle_job *next_of(const struct cycle *cycle, const struct cycle_job *job)
+// Returns the job after `job` in name order (the first job if `job` is NULL), or NULL at the end.
+static struct cycle_job *next_job(const struct cycle *cycle, const struct cycle_job *job)
 {
     return job ? tree_find_after(&cycle->jobs, job->name) : tree_find_first(&cycle->jobs);
 }
@@ -37,7 +37,7 @@ static void job_free(struct cycle_job *job)
 void cycle_deinit(struct cycle *cycle)
 {
     while (cycle->jobs.count)
-        job_free(tree_take_any(&cycle->jobs));
+        job_free(tree_pop_any(&cycle->jobs));
     *cycle = (struct cycle){0};
 }
 
@@ -69,12 +69,12 @@ void cycle_add(struct cycle *cycle, const struct definition *definition)
 
 void cycle_remove(struct cycle *cycle, const char *job)
 {
-    struct cycle_job *gone = tree_remove(&cycle->jobs, job);
-    if (gone)
-        job_free(gone);
+    struct cycle_job *removed = tree_remove(&cycle->jobs, job);
+    if (removed)
+        job_free(removed);
 }
 
-// The first of the texts, or the one behind `last`; NULL: no more.
+// Returns the upstream pattern after `last` (the first pattern if `last` is NULL), or NULL at the end.
 static const char *next_pattern(const struct cycle_job *job, const char *last)
 {
     const char *first = (const char *)job->patterns.data;
@@ -87,8 +87,8 @@ static bool is_name(const char *pattern)
     return !strpbrk(pattern, "*?");
 }
 
-// "a -> b -> a", from the steps that lead back from the start.
-static void print_circle(const struct cycle_job *start, char text[CYCLE_TEXT_ROOM])
+// Formats the cycle as "a -> b -> a" by following the `back` pointers from `start`.
+static void format_cycle(const struct cycle_job *start, char text[CYCLE_TEXT_ROOM])
 {
     const struct cycle_job *at = start;
     size_t used = 0;
@@ -104,15 +104,16 @@ static void print_circle(const struct cycle_job *start, char text[CYCLE_TEXT_ROO
 
 struct walk {
     struct cycle *cycle;
-    struct cycle_job *start, *last; // the last one that was met
+    struct cycle_job *start, *last; // `last` is the tail of the search queue
 };
 
-// `job` comes after `upstream`. True: that is the start again.
-static bool meet(struct walk *walk, struct cycle_job *job, struct cycle_job *upstream)
+// Queues `upstream`, a dependency of `job`, unless it was visited already. Returns true if it is the start
+// job, which closes a cycle.
+static bool visit(struct walk *walk, struct cycle_job *job, struct cycle_job *upstream)
 {
-    if (!upstream || upstream->walk == walk->cycle->walks)
+    if (!upstream || upstream->search == walk->cycle->searches)
         return false;
-    upstream->walk = walk->cycle->walks;
+    upstream->search = walk->cycle->searches;
     upstream->back = job;
     walk->last->queued = upstream;
     upstream->queued = NULL;
@@ -120,30 +121,30 @@ static bool meet(struct walk *walk, struct cycle_job *job, struct cycle_job *ups
     return upstream == walk->start;
 }
 
-// A name is looked up, for there may be 100,000 jobs.
-static bool follow(struct walk *walk, struct cycle_job *job, const char *pattern)
+// Visits every job that matches `pattern`. A plain name is looked up directly, because there may be 100,000
+// jobs.
+static bool visit_pattern(struct walk *walk, struct cycle_job *job, const char *pattern)
 {
     if (is_name(pattern))
-        return meet(walk, job, find(walk->cycle, pattern));
-    for (struct cycle_job *other = NULL; (other = next_of(walk->cycle, other));)
-        if (other != job && upstream_means(pattern, other->name, other->is_hook) && meet(walk, job, other))
+        return visit(walk, job, find(walk->cycle, pattern));
+    for (struct cycle_job *other = NULL; (other = next_job(walk->cycle, other));)
+        if (other != job && upstream_matches(pattern, other->name, other->is_hook) && visit(walk, job, other))
             return true;
     return false;
 }
 
-// Goes from the job to what it comes after, the nearest first, until it meets the job again: so the circle
-// that is shown is a shortest one.
+// Uses breadth-first search along the dependencies, so the reported cycle is a shortest one.
 bool cycle_find(struct cycle *cycle, const char *job, char ret_text[CYCLE_TEXT_ROOM])
 {
     struct cycle_job *start = find(cycle, job);
     struct walk walk = {cycle, start, start};
-    cycle->walks++;
+    cycle->searches++;
     if (start)
         start->queued = NULL;
     for (struct cycle_job *at = start; at; at = at->queued)
         for (const char *pattern = NULL; (pattern = next_pattern(at, pattern));)
-            if (follow(&walk, at, pattern)) {
-                print_circle(start, ret_text);
+            if (visit_pattern(&walk, at, pattern)) {
+                format_cycle(start, ret_text);
                 return true;
             }
     return false;
@@ -151,7 +152,7 @@ bool cycle_find(struct cycle *cycle, const char *job, char ret_text[CYCLE_TEXT_R
 
 bool cycle_find_any(struct cycle *cycle, const char **ret_job, char ret_text[CYCLE_TEXT_ROOM])
 {
-    for (const struct cycle_job *job = NULL; (job = next_of(cycle, job));)
+    for (const struct cycle_job *job = NULL; (job = next_job(cycle, job));)
         if (cycle_find(cycle, job->name, ret_text)) {
             *ret_job = job->name;
             return true;
@@ -175,20 +176,20 @@ int cycle_add_table(struct cycle *cycle, struct session *session)
     return job_view_each(&session->client, &session->trust, add_view, cycle);
 }
 
-int cycle_refuse(const char *job, const char *circle)
+int cycle_refuse(const char *job, const char *path)
 {
-    return print_failure("%s would come after itself: %s; leave one of them out", name_short_job(job),
-                         circle);
+    return print_failure("%s would depend on itself: %s; remove one of these dependencies",
+                         name_short_job(job), path);
 }
 
 static void notice_missing(const struct cycle *cycle, const struct cycle_job *job, const char *missing)
 {
     struct typo typo = {.typed = name_short_job(missing)};
     size_t count = 0;
-    for (const struct cycle_job *other = NULL; count++ < GUESS_COUNT_MAX && (other = next_of(cycle, other));)
+    for (const struct cycle_job *other = NULL; count++ < GUESS_COUNT_MAX && (other = next_job(cycle, other));)
         if (other != job)
             typo_offer(&typo, name_short_job(other->name));
-    print_notice("%s comes after %s, and there is no such job yet%s%s", name_short_job(job->name), typo.typed,
+    print_notice("%s depends on %s, but there is no such job yet%s%s", name_short_job(job->name), typo.typed,
                  typo.meant[0] ? "; " : "", typo_hint(&typo, "").text);
 }
 
@@ -203,14 +204,14 @@ void cycle_notice_missing(const struct cycle *cycle, const char *job)
 int cycle_check(struct session *session, const struct definition *definition)
 {
     CLEANUP(cycle_deinit) struct cycle cycle = {0};
-    char name[NAME_JOB_ROOM], circle[CYCLE_TEXT_ROOM];
+    char name[NAME_JOB_ROOM], path[CYCLE_TEXT_ROOM];
     if (!cycle_has_upstream(definition))
         return COMMAND_DONE;
     name_join_job(definition->namespace_name, definition->name, name);
     RETURN_IF_ERROR(cycle_add_table(&cycle, session));
     cycle_add(&cycle, definition);
-    if (cycle_find(&cycle, name, circle))
-        return cycle_refuse(name, circle);
+    if (cycle_find(&cycle, name, path))
+        return cycle_refuse(name, path);
     cycle_notice_missing(&cycle, name);
     return COMMAND_DONE;
 }

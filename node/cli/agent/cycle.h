@@ -1,9 +1,9 @@
-// cycle.h - jobs that would come after each other in a circle, found before they are signed.
+// cycle.h - detects dependency cycles between jobs before a definition is signed.
 //
-// The table of the fleet and what a command is about to sign are looked at together. A pattern stands for
-// every job it fits but the job itself, and `*` for no hook (node/core/cause/upstream.h): the agents judge
-// by the same rule. What two people add at the same moment may still close a circle: then the cap on starts
-// per hour holds it.
+// The graph holds the fleet's job table plus the definitions that the command is about to sign. A pattern
+// matches every job except the job itself, and `*` does not match hooks; the agents apply the same rule
+// (node/core/cause/upstream.h). Two users can still create a cycle by adding jobs at the same moment. The
+// limit on starts per hour then contains it.
 #ifndef NODE_CLI_AGENT_CYCLE_H
 #define NODE_CLI_AGENT_CYCLE_H
 
@@ -13,37 +13,41 @@
 enum { CYCLE_TEXT_ROOM = 1024 };
 
 struct cycle_job {
-    struct tree_node by_name; // first, so that the node is the job
+    struct tree_node by_name; // must be first: tree nodes are cast to jobs
     char name[NAME_JOB_ROOM];
-    struct buffer patterns; // owned: texts, each with its end: what it comes after
+    struct buffer patterns; // owned; the job's upstream patterns as consecutive C strings
     bool is_hook;
-    uint64_t walk;            // the last one that met it
-    struct cycle_job *back;   // there: one step towards the start
-    struct cycle_job *queued; // there: who was met next
+    uint64_t search;          // number of the last search that visited this job
+    struct cycle_job *back;   // the job from which that search reached this one
+    struct cycle_job *queued; // next job in that search's queue
 };
 
-struct cycle {        // zeroed: empty
+struct cycle {        // a zeroed struct is an empty graph
     struct tree jobs; // owned
-    uint64_t walks;
+    uint64_t searches;
 };
 
 void cycle_deinit(struct cycle *cycle);
-// Adds a job, or replaces the one of this name.
+// Adds a job to the graph, replacing any job of the same name.
 void cycle_add(struct cycle *cycle, const struct definition *definition);
 void cycle_remove(struct cycle *cycle, const char *job);
-// A circle through `job` as "a -> b -> a": b comes after a, and a after b. False: there is none.
+// Finds a dependency cycle through `job` and formats it as "a -> b -> a" (b depends on a, and a on b).
+// Returns false if there is none.
 bool cycle_find(struct cycle *cycle, const char *job, char ret_text[CYCLE_TEXT_ROOM]);
 
-// The first circle of all, through the first of its jobs by name. False: there is none.
+// Finds the first job, in name order, that is part of a dependency cycle. Returns false if there is none.
 bool cycle_find_any(struct cycle *cycle, const char **ret_job, char ret_text[CYCLE_TEXT_ROOM]);
 
-bool cycle_has_upstream(const struct definition *definition); // does it come after anything?
-// Adds all jobs of the agent's table. A command_status, said on stderr.
+// Returns true if the job depends on another job.
+bool cycle_has_upstream(const struct definition *definition);
+// Adds all jobs in the agent's job table to the graph. Returns a command_status and prints errors to stderr.
 int cycle_add_table(struct cycle *cycle, struct session *session) WARN_UNUSED;
-// Refuses the definition if it closes a circle with the table of the agent. A command_status.
+// Rejects the definition if it would form a dependency cycle with the agent's jobs. Returns a command_status.
 int cycle_check(struct session *session, const struct definition *definition) WARN_UNUSED;
-int cycle_refuse(const char *job, const char *circle); // says it
-// Says which jobs that `job` comes after nobody has defined: a slip of the pen would never be noticed.
+// Prints the dependency cycle error and returns COMMAND_FAILED.
+int cycle_refuse(const char *job, const char *path);
+// Warns about each upstream job of `job` that does not exist. Otherwise a typo in the name would go
+// unnoticed.
 void cycle_notice_missing(const struct cycle *cycle, const char *job);
 
 #endif

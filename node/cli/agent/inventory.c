@@ -15,10 +15,10 @@ void inventory_count(struct inventory *inventory, const struct authority_log *lo
 struct print_text inventory_print(const struct inventory *inventory)
 {
     const struct print_text paused = print_format(" (%zu paused)", inventory->paused);
-    return print_format(
-        "%s%s, %s, %s, %s history", print_count(inventory->jobs, "job").text,
-        inventory->paused ? paused.text : "", print_count(inventory->operators, "operator").text,
-        print_count(inventory->machines, "machine").text, inventory->history ? "their" : "no");
+    return print_format("%s%s, %s, %s, %s history", print_count(inventory->jobs, "job").text,
+                        inventory->paused ? paused.text : "",
+                        print_count(inventory->operators, "operator").text,
+                        print_count(inventory->machines, "node").text, inventory->history ? "their" : "no");
 }
 
 json_t *inventory_document(const struct inventory *inventory)

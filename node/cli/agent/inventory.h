@@ -1,4 +1,4 @@
-// inventory.h - what a fleet consists of, counted for the person who keeps a backup or brings one back.
+// inventory.h - counts a fleet's jobs, operators and nodes for the summary that `backup` and `restore` print.
 #ifndef NODE_CLI_AGENT_INVENTORY_H
 #define NODE_CLI_AGENT_INVENTORY_H
 
@@ -8,12 +8,12 @@
 
 struct inventory {
     size_t jobs, paused, operators, machines;
-    size_t history; // records
+    size_t history; // number of history records
 };
 
-// Of jobs and operators; the rest is the caller's.
+// Counts the jobs and operators. The caller fills in the other fields.
 void inventory_count(struct inventory *inventory, const struct authority_log *log, const struct table *table);
-// "7 jobs (1 paused), 3 operators, 4 machines, no history"
+// Formats the counts, for example "7 jobs (1 paused), 3 operators, 4 nodes, no history".
 struct print_text inventory_print(const struct inventory *inventory);
 json_t *inventory_document(const struct inventory *inventory);
 

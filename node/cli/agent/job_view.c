@@ -9,16 +9,16 @@ int job_view_name(const char *typed, char ret_job[NAME_JOB_ROOM])
 {
     char namespace_name[NAME_ROOM], name[NAME_ROOM];
     if (!name_split_job(typed, namespace_name, name))
-        return print_usage(
-            "`%.80s` is no name of a job: letters, digits, `.`, `_` and `-`, at most %d, a letter or digit "
-            "first, perhaps with a namespace and `/` before it",
-            typed, LIMIT_NAME_SIZE_MAX);
+        return print_usage("`%.80s` is not a valid job name: use NAME or NAMESPACE/NAME, each with at most "
+                           "%d letters, digits, `.`, `_` and `-`, starting with a letter or digit",
+                           typed, LIMIT_NAME_SIZE_MAX);
     name_join_job(namespace_name, name, ret_job);
     return COMMAND_DONE;
 }
 
-// Verifies one row of a list. COMMAND_DONE or COMMAND_FAILED.
-static int take(const struct trust *trust, const struct control_reply *reply, struct job_view *ret_view)
+// Builds a view from one job reply and verifies its definition. Returns COMMAND_DONE or COMMAND_FAILED.
+static int verify_reply(const struct trust *trust, const struct control_reply *reply,
+                        struct job_view *ret_view)
 {
     *ret_view = (struct job_view){.reply = *reply};
     const struct control_job *row = &ret_view->reply.is.job;
@@ -40,9 +40,10 @@ int job_view_open_or_none(struct client *client, const struct trust *trust, cons
     *ret_view = (struct job_view){0};
     bool is_found = client_find(client, &request, CONTROL_REPLY_JOB, &reply);
     if (is_found && strcmp(reply.is.job.job, job) != 0)
-        return print_failure("the agent shows %s for %s; do not trust it", reply.is.job.job, job);
+        return print_failure("the agent returned job %s instead of %s; do not trust it", reply.is.job.job,
+                             job);
     if (is_found)
-        return take(trust, &reply, ret_view);
+        return verify_reply(trust, &reply, ret_view);
     if (client->end.exit_status == COMMAND_NOT_FOUND) {
         snprintf(ret_view->job, sizeof ret_view->job, "%s", job);
         return COMMAND_DONE;
@@ -79,15 +80,16 @@ void job_view_close(struct job_view *view)
     *view = (struct job_view){0};
 }
 
-struct walk { // over some of the names that are asked for, or over all jobs
+struct walk { // state of an iteration over a batch of names, or over all jobs
     const struct trust *trust;
-    const struct job_view_names *names; // NULL: all
+    const struct job_view_names *names; // requested names, or NULL for all jobs
     size_t next, end;
     job_view_visit *visit;
     void *context;
 };
 
-// Visits the names before `job` as jobs that are not there; NULL: all that are left.
+// Visits the requested names that precede `job` as nonexistent jobs. If `job` is NULL, visits all remaining
+// names.
 static int skip_to(struct walk *walk, const char *job)
 {
     for (; walk->next < walk->end; walk->next++) {
@@ -99,16 +101,16 @@ static int skip_to(struct walk *walk, const char *job)
         RETURN_IF_ERROR(walk->visit(walk->context, &none));
     }
     if (job)
-        return print_failure("the agent shows %s, for which nobody asked; do not trust it", job);
+        return print_failure("the agent returned job %s, which was not requested; do not trust it", job);
     return COMMAND_DONE;
 }
 
-static int take_next(struct walk *walk, const struct control_reply *reply)
+static int visit_reply(struct walk *walk, const struct control_reply *reply)
 {
     struct job_view view = {0};
     int status = walk->names ? skip_to(walk, reply->is.job.job) : COMMAND_DONE;
     if (status == COMMAND_DONE)
-        status = take(walk->trust, reply, &view);
+        status = verify_reply(walk->trust, reply, &view);
     if (status == COMMAND_DONE && (view.row || walk->names))
         status = walk->visit(walk->context, &view);
     job_view_close(&view);
@@ -116,7 +118,7 @@ static int take_next(struct walk *walk, const struct control_reply *reply)
     return status;
 }
 
-static int ask_for(struct client *client, struct walk *walk)
+static int fetch_batch(struct client *client, struct walk *walk)
 {
     const char *names[CONTROL_NAME_COUNT_MAX];
     struct control_request request = {.kind = CONTROL_JOBS, .names = names};
@@ -127,7 +129,7 @@ static int ask_for(struct client *client, struct walk *walk)
     client_send(client, &request);
     while (client_next(client, CONTROL_REPLY_JOB, &reply))
         if (status == COMMAND_DONE)
-            status = take_next(walk, &reply);
+            status = visit_reply(walk, &reply);
     int end = client_end(client);
     if (status == COMMAND_DONE)
         status = end;
@@ -136,7 +138,7 @@ static int ask_for(struct client *client, struct walk *walk)
 
 int job_view_each(struct client *client, const struct trust *trust, job_view_visit *visit, void *context)
 {
-    return ask_for(client, &(struct walk){.trust = trust, .visit = visit, .context = context});
+    return fetch_batch(client, &(struct walk){.trust = trust, .visit = visit, .context = context});
 }
 
 int job_view_each_of(struct client *client, const struct trust *trust, const struct job_view_names *names,
@@ -145,7 +147,7 @@ int job_view_each_of(struct client *client, const struct trust *trust, const str
     struct walk walk = {.trust = trust, .names = names, .visit = visit, .context = context};
     while (walk.next < names->count) {
         walk.end = MIN_OF(names->count, walk.next + CONTROL_NAME_COUNT_MAX);
-        RETURN_IF_ERROR(ask_for(client, &walk));
+        RETURN_IF_ERROR(fetch_batch(client, &walk));
     }
     return COMMAND_DONE;
 }

@@ -53,8 +53,9 @@ static void request(struct joiner *joiner)
     sodium_memzero(&node, sizeof node);
 }
 
-// Somebody answered; only the key in the token is told who we are.
-static int answered(struct joiner *joiner, const struct public_key *remote)
+// Handles the peer's handshake reply. Sends our identity and the join request only if the peer has the key
+// named in the token.
+static int handle_answer(struct joiner *joiner, const struct public_key *remote)
 {
     if (memcmp(remote, &joiner->options.token->redeemer_key, sizeof *remote) != 0)
         return JOINER_IMPOSTOR;
@@ -65,38 +66,38 @@ static int answered(struct joiner *joiner, const struct public_key *remote)
     return 0;
 }
 
-static int collect(struct joiner *joiner, struct bytes body)
+static int collect_records(struct joiner *joiner, struct bytes body)
 {
     CLEANUP(arena_deinit) struct arena arena = {0};
     struct message_list list;
     if (message_list_decode(body, &arena, &list))
-        return JOINER_STRANGE;
+        return JOINER_MALFORMED;
     for (size_t i = 0; i < list.count; i++) {
         if (list.items[i].size > LIMIT_RECORD_SIZE_MAX ||
             joiner->records.size + list.items[i].size > JOINER_BYTES_MAX)
-            return JOINER_STRANGE;
+            return JOINER_MALFORMED;
         parcel_add(&joiner->records, list.items[i]);
     }
     return 0;
 }
 
-static int frame(struct joiner *joiner, uint8_t type, struct bytes body)
+static int handle_frame(struct joiner *joiner, uint8_t type, struct bytes body)
 {
     switch (type) {
     case JOIN_RECORDS:
-        return collect(joiner, body);
+        return collect_records(joiner, body);
     case JOIN_ADMITTED:
         if (body.size != HASH_SIZE)
-            return JOINER_STRANGE;
+            return JOINER_MALFORMED;
         memcpy(joiner->admission.hash.b, body.data, HASH_SIZE);
         return JOINER_ADMITTED;
     case JOIN_REFUSED:
         if (!body.size || !name_is_text(body, LIMIT_TEXT_SIZE_MAX))
-            return JOINER_STRANGE;
+            return JOINER_MALFORMED;
         snprintf(joiner->refusal, sizeof joiner->refusal, "%.*s", (int)body.size, (const char *)body.data);
         return JOINER_REFUSED;
     default:
-        return JOINER_STRANGE;
+        return JOINER_MALFORMED;
     }
 }
 
@@ -108,9 +109,9 @@ int joiner_receive(struct joiner *joiner, struct bytes bytes)
     stream_receive(&joiner->stream, bytes);
     while (joiner->outcome == 0 && stream_next(&joiner->stream, &event)) {
         if (event.kind == STREAM_EVENT_ANSWERED) {
-            joiner->outcome = answered(joiner, &event.remote);
+            joiner->outcome = handle_answer(joiner, &event.remote);
         } else if (event.kind == STREAM_EVENT_FRAME) {
-            joiner->outcome = frame(joiner, event.type, event.payload);
+            joiner->outcome = handle_frame(joiner, event.type, event.payload);
         } else {
             joiner->stream_outcome = event.outcome;
             joiner->outcome = JOINER_BROKEN;
@@ -119,7 +120,7 @@ int joiner_receive(struct joiner *joiner, struct bytes bytes)
     return joiner->outcome;
 }
 
-void joiner_tell_keys(struct joiner *joiner, struct bytes envelope)
+void joiner_send_keys(struct joiner *joiner, struct bytes envelope)
 {
     assert(joiner->outcome == JOINER_ADMITTED);
     int outcome = stream_send(&joiner->stream, JOIN_KEYS, envelope);

@@ -1,9 +1,10 @@
-// joiner.h - how a machine with a token talks to the node that invited it; touches no socket.
+// joiner.h - client side of the join protocol: a state machine without I/O that talks to the inviting node.
 //
-//   calling -- message 2, by the key of the token --> asking -- ADMITTED or REFUSED --> over
+//   handshake -- message 2, from the key in the token --> request sent -- ADMITTED or REFUSED --> done
 //
-// What is collected here is not believed yet: newcomer.h judges it. The request is signed by the token's
-// key and by the new node's, both over the name of this very connection (proto/join.h).
+// The received records are not trusted until newcomer.h has verified them. The request is signed with both
+// the token's key and the new node's key, and both signatures cover the handshake hash of this connection
+// (proto/join.h).
 #ifndef NODE_CLI_AGENT_JOINER_H
 #define NODE_CLI_AGENT_JOINER_H
 
@@ -14,41 +15,42 @@
 
 enum {
     JOINER_ADMITTED = 1,
-    JOINER_REFUSED,  // `refusal` says why, in the inviter's words
-    JOINER_IMPOSTOR, // another key than the token's answered
-    JOINER_BROKEN,   // `stream_outcome` says how
-    JOINER_STRANGE,  // an answer that makes no sense, or more than JOINER_BYTES_MAX
+    JOINER_REFUSED,   // `refusal` holds the inviting node's reason
+    JOINER_IMPOSTOR,  // the peer's key is not the one in the token
+    JOINER_BROKEN,    // the encrypted stream failed; see `stream_outcome`
+    JOINER_MALFORMED, // malformed reply, or more than JOINER_BYTES_MAX of records
 };
 
-enum { JOINER_BYTES_MAX = 48 * 1024 * 1024 }; // a full authority log and some nodes
+enum { JOINER_BYTES_MAX = 48 * 1024 * 1024 }; // fits a full authority log and some node records
 
 struct joiner_options {
     const struct token *token;     // borrowed
     const struct agent_keys *keys; // borrowed
-    const char *name;              // valid; borrowed
-    bool is_chosen;                // a person typed it
-    struct dh_secret one_time;     // random, for this connection only
+    const char *name;              // borrowed; a valid node name
+    bool is_chosen;                // true if the user chose the name explicitly
+    struct dh_secret one_time;     // random ephemeral key for this connection
 };
 
 struct joiner {
     struct joiner_options options;
     struct stream stream;
-    int outcome;                // 0: it goes on
-    int stream_outcome;         // BROKEN
-    struct buffer records;      // owned: a parcel (proto/parcel.h)
-    struct record_id admission; // ADMITTED: which record admits us, they say
+    int outcome;                // a JOINER_ outcome, or 0 while the join is in progress
+    int stream_outcome;         // the stream's error, if `outcome` is JOINER_BROKEN
+    struct buffer records;      // owned; the received records as a parcel (proto/parcel.h)
+    struct record_id admission; // id of our admission record (unverified), after JOINER_ADMITTED
     char refusal[LIMIT_TEXT_SIZE_MAX + 1];
 };
 
 void joiner_init(struct joiner *joiner, const struct joiner_options *options);
-void joiner_deinit(struct joiner *joiner); // safe on a zeroed one
+void joiner_deinit(struct joiner *joiner); // safe on a zeroed struct
 
-// What came from the other side. 0 while it goes on, else the outcome, which then stays.
+// Processes bytes received from the inviting node. Returns 0 while the join is in progress, and the final
+// outcome from then on.
 int joiner_receive(struct joiner *joiner, struct bytes bytes);
-// What is to be sent; the caller drops what it has sent from the front.
+// Returns the buffer of bytes to send. The caller removes what it has sent from the front.
 struct buffer *joiner_output(struct joiner *joiner);
 
-// After JOINER_ADMITTED: hands over our keys record, so that the fleet knows us before our agent runs.
-void joiner_tell_keys(struct joiner *joiner, struct bytes envelope);
+// Sends our keys record after JOINER_ADMITTED, so that the fleet knows this node before its agent starts.
+void joiner_send_keys(struct joiner *joiner, struct bytes envelope);
 
 #endif

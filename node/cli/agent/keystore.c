@@ -57,13 +57,13 @@ bool keystore_exists(const char *directory)
 
 // ---- files ----
 
-// Only its owner may look inside, and that is who runs this command.
+// Checks that the file belongs to the current user and that no other user has access to it.
 static int check_private(const char *path, const struct stat *status, const char *mode)
 {
     if (status->st_uid != geteuid())
-        return print_failure("%s: belongs to another user; keys are only taken from files of your own", path);
+        return print_failure("%s: belongs to another user; key files must be owned by you", path);
     if (status->st_mode & 077)
-        return print_failure("%s: others may open it; type: chmod %s %s", path, mode, path);
+        return print_failure("%s: accessible to other users; run: chmod %s %s", path, mode, path);
     return COMMAND_DONE;
 }
 
@@ -77,11 +77,11 @@ static int check_directory(const char *directory)
 
 int keystore_prepare(const char *directory)
 {
-    int error = file_make_above(directory, 0700);
+    int error = file_make_parents(directory, 0700);
     if (!error && mkdir(directory, 0700) && errno != EEXIST)
         error = -errno;
     if (error)
-        return print_failure("%s: %s; choose another place with --keys", directory, strerror(-error));
+        return print_failure("%s: %s; choose another directory with --keys", directory, strerror(-error));
     return check_directory(directory);
 }
 
@@ -92,7 +92,7 @@ int keystore_create(const char *directory)
     for (size_t i = 0; i < COUNT_OF(FILES); i++) {
         AUTO_FREE char *path = keystore_path(directory, FILES[i]);
         if (access(path, F_OK) == 0)
-            return print_failure("%s holds keys already; choose another place with --keys", directory);
+            return print_failure("%s already contains keys; choose another directory with --keys", directory);
     }
     return keystore_prepare(directory);
 }
@@ -124,8 +124,9 @@ static int read_file(const char *path, char out[KEYSTORE_FILE_ROOM])
 
 // ---- key files ----
 
-// The value of `word` in lines of `word value`; false when it is missing or too long.
-static bool find_value(const char *text, const char *word, char *out, size_t room)
+// Copies the value of the line that starts with `word` to `out`. Returns false if the line is missing or the
+// value is too long.
+static bool find_value(const char *text, const char *word, char *out, size_t out_size)
 {
     size_t word_size = strlen(word);
     for (const char *line = text; line && *line; line = strchr(line, '\n') ? strchr(line, '\n') + 1 : NULL) {
@@ -133,7 +134,7 @@ static bool find_value(const char *text, const char *word, char *out, size_t roo
             continue;
         const char *value = line + word_size + 1;
         size_t size = strcspn(value, "\r\n");
-        if (size >= room)
+        if (size >= out_size)
             return false;
         memcpy(out, value, size);
         out[size] = '\0';
@@ -153,7 +154,7 @@ int keystore_write(const char *path, const struct keystore_text *file)
 {
     int error = write_file(path, file->text, false);
     if (error == -EEXIST)
-        return print_failure("%s is there already, and a key is never overwritten; move it away", path);
+        return print_failure("%s already exists, and a key is never overwritten; move it away first", path);
     return error ? print_failure("%s: %s", path, strerror(-error)) : COMMAND_DONE;
 }
 
@@ -163,7 +164,7 @@ int keystore_save(const char *path, const struct keystore_key *key, const char *
     uint8_t sealed[PASSPHRASE_SEALED_SIZE];
     if (passphrase && !passphrase_seal(passphrase, key->seed, sealed))
         return print_failure(
-            "not enough memory to seal the key; run it on a larger machine or leave out --passphrase");
+            "not enough memory to encrypt the key; use a machine with more memory, or omit --passphrase");
     if (passphrase)
         hex_encode(sealed, sizeof sealed, secret);
     else
@@ -190,7 +191,7 @@ static int open_seed(const char *path, const char *text, struct keystore_key *ke
     RETURN_IF_ERROR(passphrase_ask("the key", false, &passphrase));
     int status = COMMAND_DONE;
     if (!passphrase_open(passphrase, sealed, key->seed))
-        status = print_failure("%s: the passphrase does not open it", path);
+        status = print_failure("%s: wrong passphrase", path);
     passphrase_wipe(passphrase);
     return status;
 }
@@ -231,7 +232,7 @@ int keystore_open(const char *name, const struct keystore_text *file, struct key
     bool matches = memcmp(&signer.key, &key.public_key, sizeof signer.key) == 0;
     sodium_memzero(&signer, sizeof signer);
     if (!matches)
-        return print_failure("%s: damaged: its two halves do not belong together", name);
+        return print_failure("%s: damaged: the public key does not match the private key", name);
     *ret_key = key;
     return COMMAND_DONE;
 }
@@ -246,7 +247,7 @@ int keystore_load(const char *path, struct keystore_key *ret_key)
     return status;
 }
 
-// ---- what was seen ----
+// ---- the `seen` file ----
 
 int keystore_load_seen(const char *directory, struct keystore_seen *ret_seen)
 {
@@ -258,7 +259,7 @@ int keystore_load_seen(const char *directory, struct keystore_seen *ret_seen)
         if (!find_hex(text, "fleet", seen.fleet.hash.b, HASH_SIZE) ||
             !find_hex(text, "entry", seen.id.b, HASH_SIZE) ||
             !find_value(text, "number", number, sizeof number))
-            return print_failure("%s: damaged; remove it to trust what the agent shows now", path);
+            return print_failure("%s: damaged; remove it to trust the agent's current authority log", path);
         seen.number = strtoull(number, NULL, 10);
     }
     *ret_seen = seen;

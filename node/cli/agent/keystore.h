@@ -1,17 +1,18 @@
-// keystore.h - the keys of a person: root and operator, and what this person has seen of the fleet.
+// keystore.h - a user's key directory: the root and operator keys, and the last verified state of the fleet.
 //
-// A directory (0700) with key files (0600), made by `init` or `key request`; the agent never opens it.
-//   root.key        signs the authority log; belongs on a machine or stick that is kept apart
-//   spare-root.key  may do the same, and revoke the first; belongs elsewhere still
+// `init` or `key request` creates the directory (0700) and its files (0600). The agent never opens it.
+//   root.key        signs the authority log; should be kept on a separate machine or USB stick
+//   spare-root.key  has the same rights and can revoke root.key; should be kept in a third place
 //   operator.key    signs jobs
-//   seen            the newest entry of the authority log this person's commands have verified, so that
-//                   an agent cannot show an older or another log later
-//   proven          records that were verified already (proven.h); may be removed at any time
-// A key file is text: lines `word value`. With a passphrase the seed is sealed with
-// XChaCha20-Poly1305 under a key from Argon2id (crypto_pwhash), and asked for on the terminal or taken
-// from $KATYDID_PASSPHRASE. Files that others may read are refused with the command to type.
+//   seen            the newest authority log entry that this user's commands have verified, so that
+//                   an agent cannot later present an older or a different log
+//   proven          cache of verified signatures (proven.h); may be removed at any time
+// A key file is text with `name value` lines. With a passphrase, the seed is encrypted with
+// XChaCha20-Poly1305 under a key derived by Argon2id (crypto_pwhash). The passphrase comes from the terminal
+// or from $KATYDID_PASSPHRASE. A file that other users can read is rejected, and the error shows the chmod
+// command that fixes it.
 //
-// Functions that return int give a command_status; what is wrong has been said on stderr.
+// Functions that return int return a command_status and print errors to stderr.
 #ifndef NODE_CLI_AGENT_KEYSTORE_H
 #define NODE_CLI_AGENT_KEYSTORE_H
 
@@ -29,19 +30,19 @@ struct keystore_key {
     struct fleet_id fleet;
     char name[NAME_ROOM];
     uint8_t seed[32];
-    struct public_key public_key; // of the seed
-    bool is_sealed;               // in its file
+    struct public_key public_key; // derived from `seed`
+    bool is_sealed;               // true if the key file is encrypted with a passphrase
 };
 
 enum { KEYSTORE_FILE_ROOM = 4096 };
 
-struct keystore_text { // a key file; wipe it with sodium_memzero
+struct keystore_text { // contents of a key file; wipe with sodium_memzero() after use
     char text[KEYSTORE_FILE_ROOM];
 };
 
 struct keystore_seen {
     struct fleet_id fleet;
-    uint64_t number; // of the authority entry; 0: genesis
+    uint64_t number; // number of the authority log entry, or 0 for the genesis record
     struct hash id;
 };
 
@@ -49,32 +50,36 @@ struct keystore_seen {
 #define KEYSTORE_SPARE_FILE    "spare-root.key"
 #define KEYSTORE_OPERATOR_FILE "operator.key"
 
-// Draws a key.
+// Generates a new random key.
 void keystore_generate(enum keystore_role role, const char *name, struct keystore_key *ret_key);
 void keystore_wipe(struct keystore_key *key);
-// A signer with that key; wipe it with sodium_memzero after use.
+// Returns a signer that uses `key`. The caller wipes it with sodium_memzero() after use.
 struct envelope_signer keystore_signer(const struct keystore_key *key);
 
-// Makes the directory and those above it, unless it is there; then it must be private.
+// Creates the key directory and its parents if needed. Fails if other users can access the directory.
 int keystore_prepare(const char *directory) WARN_UNUSED;
-// The same for a new fleet. COMMAND_FAILED when it holds a key already, so that none is lost.
+// Like keystore_prepare(), for a new fleet. Fails if the directory already holds keys, so that no key is
+// overwritten.
 int keystore_create(const char *directory) WARN_UNUSED;
-// True when the directory is there; whether it may be used is found out when a key is loaded.
+// Returns true if the directory exists. Permissions are checked later, when a key is loaded.
 bool keystore_exists(const char *directory);
 
-// A file of its own, never over one that exists, durable. passphrase NULL: not sealed.
+// Writes the key durably to a new file and never overwrites an existing one. If `passphrase` is NULL, the key
+// is stored unencrypted.
 int keystore_save(const char *path, const struct keystore_key *key, const char *passphrase) WARN_UNUSED;
 int keystore_load(const char *path, struct keystore_key *ret_key) WARN_UNUSED;
-// The same in steps, for who carries a key file as it is. Reading asks for no passphrase and leaves out the
-// seed; `name` is what the text is called when something is wrong.
+// The separate steps of loading and saving, for callers that copy a key file unchanged. keystore_read()
+// parses the public fields only and needs no passphrase. keystore_open() also decrypts the seed, and uses
+// `name` in error messages.
 int keystore_read(const char *path, struct keystore_text *ret_file, struct keystore_key *ret_key) WARN_UNUSED;
 int keystore_open(const char *name, const struct keystore_text *file,
                   struct keystore_key *ret_key) WARN_UNUSED;
 int keystore_write(const char *path, const struct keystore_text *file) WARN_UNUSED;
-// path of a file in the directory; free() it.
+// Returns the path of `file` in the key directory. The caller frees it.
 char *keystore_path(const char *directory, const char *file);
 
-// Nothing seen yet is a fleet of zeroes.
+// Loads the newest authority log entry that this user has verified. If there is none yet, the result is all
+// zeroes.
 int keystore_load_seen(const char *directory, struct keystore_seen *ret_seen) WARN_UNUSED;
 int keystore_save_seen(const char *directory, const struct keystore_seen *seen) WARN_UNUSED;
 

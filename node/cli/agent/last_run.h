@@ -1,7 +1,8 @@
-// last_run.h - what people want to know of a job that went wrong: where, why, how often, and its last words.
+// last_run.h - fetches details of a job's latest failure: node, reason, number of failures and last line of
+// output.
 //
-// For lines beside others, so nothing is said on stderr and what cannot be learnt stays empty. Each question
-// goes to the whole fleet and waits for nodes that hang; so none is begun once its time is up.
+// The details only supplement other output, so errors are not printed and unavailable fields stay empty. Each
+// query goes to the whole fleet and can block on unresponsive nodes, so no query starts after the deadline.
 #ifndef NODE_CLI_AGENT_LAST_RUN_H
 #define NODE_CLI_AGENT_LAST_RUN_H
 
@@ -9,8 +10,8 @@
 #include "node/cli/output/print.h"
 
 enum {
-    LAST_RUN_PATIENCE_MS = 1500, // for all questions of a command
-    LAST_RUN_LOOKS_MAX = 20,     // rows of history
+    LAST_RUN_TIMEOUT_MS = 1500, // total for all queries of one command
+    LAST_RUN_ROWS_MAX = 20,     // maximum number of history rows to read
 };
 
 struct last_run {
@@ -18,16 +19,18 @@ struct last_run {
     uint64_t output_bytes;
     char node[NAME_ROOM];
     char reason[LIMIT_TEXT_SIZE_MAX + 1];
-    uint64_t count; // due times that went wrong in a row; 0: nothing was learnt
-    bool has_more;  // than those, perhaps
+    uint64_t count; // number of consecutive failed due times, or 0 if unknown
+    bool has_more;  // true if there may be more failures than `count`
 };
 
-bool last_run_is_wrong(const struct control_job *row); // as `status` judges it
+// Returns true if the job's last run counts as failed, by the same rule as `status`.
+bool last_run_failed(const struct control_job *row);
 
-// Of the newest due time that went wrong. `until_ms` is by clock_now_ms().
-struct last_run last_run_ask(struct client *client, const char *job, uint64_t until_ms);
-// The last line that it wrote and that is not blank, cut to size. A log is read from its beginning, on a
-// connection of its own to the agent of `beside`, and given up when the time is.
-struct print_text last_run_ask_line(const struct client *beside, const struct run_id *run, uint64_t until_ms);
+// Fetches details of the job's most recent failed due time. `until_ms` is a deadline on clock_now_ms().
+struct last_run last_run_fetch(struct client *client, const char *job, uint64_t until_ms);
+// Returns the run's last non-blank line of output, truncated to fit. Reads the log from its start over a
+// separate connection to the same agent as `beside`. Returns an empty text if the deadline passes first.
+struct print_text last_run_fetch_line(const struct client *beside, const struct run_id *run,
+                                      uint64_t until_ms);
 
 #endif

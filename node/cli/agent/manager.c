@@ -15,16 +15,16 @@ enum { FILE_SIZE_MAX = 64 * 1024 };
 #define READ_OPTIONS "[ -r " MANAGER_OPTIONS_FILE " ] && . " MANAGER_OPTIONS_FILE
 #define RELOAD       "@PROGRAM@ restart --dir @DIR@ -- $KATYDID_OPTIONS"
 
-// A restart of systemd cannot leave jobs alone. It waits for the end of the main process, which is their
-// parent, and 252 takes no other one meanwhile (MAINPID). Nor can it start a process in a cgroup that hands
-// controllers down.
+// A systemd restart cannot keep jobs running. systemd waits for the main process, which is the jobs' parent,
+// to exit, and version 252 accepts no new MAINPID during that time. It also cannot start a process in a
+// cgroup that delegates controllers to its children.
 static const char SYSTEMD[] =
     HEAD "[Unit]\n"
          "Description=katydid, one schedule on many machines\n"
          "Documentation=man:katydid(1)\n"
          "After=network.target remote-fs.target nss-user-lookup.target time-set.target\n"
          "RequiresMountsFor=@DIR@\n"
-         "# Not before katydid init or join, and not after katydid leave.\n"
+         "# Start only after katydid init or join, and not after katydid leave.\n"
          "ConditionPathExists=@DIR@/runner/pin\n"
          "ConditionPathExists=!@DIR@/runner/left\n"
          "StartLimitIntervalSec=0\n"
@@ -33,10 +33,10 @@ static const char SYSTEMD[] =
          "Type=notify\n"
          "EnvironmentFile=-" MANAGER_OPTIONS_FILE "\n"
          "ExecStart=@PROGRAM@ agent --dir @DIR@ $KATYDID_OPTIONS\n"
-         "# A reload goes over to the program and the options of now, and running jobs go on.\n"
-         "# Options that are added to ExecStart belong here as well.\n"
+         "# A reload switches to the current binary and options without stopping running jobs.\n"
+         "# If you add options to ExecStart, add them here as well.\n"
          "ExecReload=" RELOAD "\n"
-         "# A restart waits until no job runs, for five minutes at most. A stop ends them.\n"
+         "# A restart waits up to five minutes for running jobs. A stop terminates them.\n"
          "RestartKillSignal=SIGUSR1\n"
          "Restart=on-failure\n"
          "RestartSec=3\n"
@@ -46,9 +46,9 @@ static const char SYSTEMD[] =
          "KillMode=process\n"
          "OOMPolicy=continue\n"
          "TasksMax=infinity\n"
-         "# Every job would inherit a Protect, Private or Restrict from here, and fail where it worked\n"
-         "# under cron. The process that talks to the network confines itself instead: a user of its\n"
-         "# own, no capabilities, Landlock, a system call filter.\n"
+         "# Jobs would inherit Protect*, Private* and Restrict* settings and fail where they worked\n"
+         "# under cron. Instead, the network process sandboxes itself with a dedicated user,\n"
+         "# no capabilities, Landlock and a system call filter.\n"
          "\n"
          "[Install]\n"
          "WantedBy=multi-user.target\n";
@@ -57,7 +57,7 @@ static const char OPENRC[] =
     "#!/sbin/openrc-run\n" HEAD "\n"
     "description=\"katydid, one schedule on many machines\"\n"
     "supervisor=supervise-daemon\n"
-    "# The supervisor keeps this line for good, and the options may change.\n"
+    "# The supervisor caches this command, so the options are read at each start.\n"
     "command=/bin/sh\n"
     "command_args=\"-c '" READ_OPTIONS "; exec @PROGRAM@ agent --dir @DIR@ \\$KATYDID_OPTIONS'\"\n"
     "error_log=/var/log/katydid.log\n"
@@ -66,7 +66,7 @@ static const char OPENRC[] =
     "retry=TERM/20/KILL/5\n"
     "required_files=@DIR@/runner/pin\n"
     "extra_started_commands=reload\n"
-    "description_reload=\"Go over to the program and the options of now; running jobs go on\"\n"
+    "description_reload=\"Switch to the current binary and options without stopping jobs\"\n"
     "\n"
     "depend() {\n"
     "\tafter localmount netmount net networking hwclock swclock\n"
@@ -76,7 +76,7 @@ static const char OPENRC[] =
     "\t[ ! -e @DIR@/runner/left ] || { eerror \"this node has left its fleet\"; return 1; }\n"
     "}\n"
     "\n"
-    "# A restart waits until no job runs, for five minutes at most. A stop ends them.\n"
+    "# A restart waits up to five minutes for running jobs. A stop terminates them.\n"
     "stop_pre() {\n"
     "\t[ \"$RC_CMD\" = restart ] && supervise-daemon \"$RC_SVCNAME\" --signal USR1 &&\n"
     "\t\ttimeout 330 flock @DIR@/lock true\n"
@@ -101,12 +101,12 @@ static const char PROCD[] =
     "\tprocd_set_param respawn 3600 3 0\n"
     "\tprocd_set_param term_timeout 20\n"
     "\tprocd_set_param stderr 1\n"
-    "\t# Which changes nothing. Without it procd ends an agent whose options have changed.\n"
+    "\t# HUP has no effect. Without it, procd would stop an agent whose options have changed.\n"
     "\tprocd_set_param reload_signal HUP\n"
     "\tprocd_close_instance\n"
     "}\n"
     "\n"
-    "# Goes over to the program and the options of now; running jobs go on. The start tells procd.\n"
+    "# Switches to the current binary and options without stopping jobs; start updates procd.\n"
     "reload_service() {\n"
     "\t" READ_OPTIONS "\n"
     "\t" RELOAD " && start\n"
@@ -128,7 +128,7 @@ static const char PROCD[] =
 static const struct manager MANAGERS[] = {
     {
         .name = "systemd",
-        .sign = "/run/systemd/system",
+        .marker = "/run/systemd/system",
         .file = "/etc/systemd/system/katydid.service",
         .mode = 0644,
         .text = SYSTEMD,
@@ -138,13 +138,13 @@ static const struct manager MANAGERS[] = {
         .is_active = "systemctl is-active katydid.service",
         .disable = "systemctl disable katydid.service",
         .stop = "systemctl stop katydid.service",
-        .notice = "[ ! -d /run/systemd/system ] || systemctl daemon-reload",
+        .reload = "[ ! -d /run/systemd/system ] || systemctl daemon-reload",
         .boot_link = "/etc/systemd/system/multi-user.target.wants/katydid.service",
         .log = "journalctl -u katydid",
     },
     {
         .name = "openrc",
-        .sign = "/run/openrc/softlevel",
+        .marker = "/run/openrc/softlevel",
         .file = "/etc/init.d/katydid",
         .mode = 0755,
         .text = OPENRC,
@@ -154,13 +154,13 @@ static const struct manager MANAGERS[] = {
         .is_active = "rc-service katydid status",
         .disable = "[ ! -L /etc/runlevels/default/katydid ] || rc-update del katydid default",
         .stop = "rc-service katydid stop",
-        .notice = "true",
+        .reload = "true",
         .boot_link = "/etc/runlevels/default/katydid",
         .log = "tail /var/log/katydid.log",
     },
     {
         .name = "procd",
-        .sign = "/lib/functions/procd.sh",
+        .marker = "/lib/functions/procd.sh",
         .file = "/etc/init.d/katydid",
         .mode = 0755,
         .text = PROCD,
@@ -170,13 +170,13 @@ static const struct manager MANAGERS[] = {
         .is_active = "/etc/init.d/katydid running",
         .disable = "/etc/init.d/katydid disable",
         .stop = "/etc/init.d/katydid stop; true",
-        .notice = "true",
+        .reload = "true",
         .boot_link = "/etc/rc.d/S95katydid",
         .log = "logread -e katydid",
-        // It could keep the node, but without its folders' modes, in memory, and copied while in use.
-        .warning =
-            "sysupgrade erases this node, the program and ~/.config/katydid: keep keys elsewhere too, and "
-            "come back by `katydid invite --replace`",
+        // sysupgrade could preserve the node's files, but it would drop directory permissions, hold the files
+        // in memory and copy them while they are in use.
+        .warning = "sysupgrade erases this node, the program and ~/.config/katydid: keep a copy of the keys "
+                   "elsewhere, and rejoin with `katydid invite --replace`",
     },
 };
 
@@ -191,7 +191,7 @@ const struct manager *manager_find(const char *name)
 const struct manager *manager_find_running(void)
 {
     for (size_t i = 0; i < COUNT_OF(MANAGERS); i++)
-        if (access(MANAGERS[i].sign, F_OK) == 0)
+        if (access(MANAGERS[i].marker, F_OK) == 0)
             return &MANAGERS[i];
     return NULL;
 }
@@ -203,25 +203,25 @@ bool manager_has_package(const struct manager *manager)
             access("/lib/systemd/system/katydid.service", F_OK) == 0);
 }
 
-static bool has_words(const char *path, const char *words)
+static bool file_contains(const char *path, const char *needle)
 {
     CLEANUP(buffer_deinit) struct buffer text = {0};
     (void)file_load(path, FILE_SIZE_MAX, &text);
     buffer_add_u8(&text, 0);
-    return strstr((const char *)text.data, words) != NULL;
+    return strstr((const char *)text.data, needle) != NULL;
 }
 
 bool manager_has_foreign_file(const struct manager *manager)
 {
-    return access(manager->file, F_OK) == 0 && !has_words(manager->file, MANAGER_MARK);
+    return access(manager->file, F_OK) == 0 && !file_contains(manager->file, MANAGER_MARK);
 }
 
 bool manager_serves(const struct manager *manager, const char *directory)
 {
     if (access(manager->file, F_OK) != 0)
         return manager_has_package(manager) && strcmp(directory, PLACE_SYSTEM_DIR) == 0;
-    AUTO_FREE char *words = print_new("--dir %s ", directory);
-    return has_words(manager->file, words);
+    AUTO_FREE char *needle = print_new("--dir %s ", directory);
+    return file_contains(manager->file, needle);
 }
 
 bool manager_is_plain_path(const char *path)

@@ -1,7 +1,8 @@
-// manager.h - the service managers that can start the agent with the machine: systemd, OpenRC, procd.
+// manager.h - the service managers (init systems) that can start the agent at boot: systemd, OpenRC and
+// procd.
 //
-// Each is a row: how it is known, the file it reads, and the shell lines that tell it what to do. All three
-// files take the agent's options from MANAGER_OPTIONS_FILE, and reload by `katydid restart`.
+// A table describes how to detect each manager, its service file, and the shell commands that control it. All
+// three service files read the agent's options from MANAGER_OPTIONS_FILE and reload with `katydid restart`.
 #ifndef NODE_CLI_AGENT_MANAGER_H
 #define NODE_CLI_AGENT_MANAGER_H
 
@@ -10,32 +11,35 @@
 #include "proto/bytes.h"
 
 #define MANAGER_OPTIONS_FILE "/etc/default/katydid"
-#define MANAGER_MARK         "# Made by katydid service" // a file without it is somebody else's
+#define MANAGER_MARK         "# Made by katydid service" // identifies the service files that katydid wrote
 
 struct manager {
-    const char *name;    // as it is typed
-    const char *sign;    // a path that is there where it runs
-    const char *file;    // what is installed
-    mode_t mode;         // of that
-    const char *text;    // of that, with @PROGRAM@ and @DIR@
-    const char *program; // where a program is put that lies in no lasting place
-    const char *enable, *disable, *start, *stop, *is_active; // shell lines
-    const char *notice;                                      // one more: the file has changed
-    const char *boot_link;                                   // what `enable` makes
-    const char *log;                                         // what a person types to read the agent's log
-    const char *warning;                                     // for who installs; NULL: none
+    const char *name;    // name used on the command line
+    const char *marker;  // a path that exists if this manager is running
+    const char *file;    // path of the service file
+    mode_t mode;         // permissions of the service file
+    const char *text;    // template of the service file, with @PROGRAM@ and @DIR@
+    const char *program; // where to install the binary if it is in a temporary location
+    const char *enable, *disable, *start, *stop, *is_active; // shell commands
+    const char *reload;    // shell command to run after the service file has changed
+    const char *boot_link; // symlink that `enable` creates
+    const char *log;       // shell command that shows the agent's log
+    const char *warning;   // warning to print on installation, or NULL
 };
 
 const struct manager *manager_find(const char *name);
 const struct manager *manager_find_running(void);
 
-bool manager_has_package(const struct manager *manager); // that brought a file for it, for root's usual node
+// Returns true if a distribution package installed a service file, which serves root's default node.
+bool manager_has_package(const struct manager *manager);
 bool manager_has_foreign_file(const struct manager *manager);
-bool manager_serves(const struct manager *manager, const char *directory); // by its own file or a package's
+// Returns true if the installed service, ours or a package's, runs the node in `directory`.
+bool manager_serves(const struct manager *manager, const char *directory);
 
-// Can it stand in each of the files as it is?
+// Returns true if the path is absolute and needs no quoting in any of the service files.
 bool manager_is_plain_path(const char *path);
-// Appends the file for this program and this directory of a node, which are plain paths.
+// Appends the service file for `program` and the node `directory` to `out`. Both must pass
+// manager_is_plain_path().
 void manager_write(const struct manager *manager, const char *program, const char *directory,
                    struct buffer *out);
 

@@ -8,8 +8,8 @@
 #include "proto/member.h"
 #include "proto/parcel.h"
 
-// The next record of a kind.
-static bool next_of(struct reader *reader, enum envelope_kind kind, struct bytes *ret_record)
+// Reads the next record of the given kind from the parcel. Returns false at the end.
+static bool next_record(struct reader *reader, enum envelope_kind kind, struct bytes *ret_record)
 {
     while (parcel_next(reader, ret_record))
         if (ret_record->size && ret_record->data[0] == kind)
@@ -30,26 +30,26 @@ static int count_all(struct bytes records, size_t *ret_count)
     return 0;
 }
 
-static int take_log(struct newcomer *newcomer, const struct newcomer_claim *claim)
+static int load_log(struct newcomer *newcomer, const struct newcomer_claim *claim)
 {
     struct bytes record;
     uint64_t needed;
     struct reader reader = reader_of(claim->records);
-    if (!next_of(&reader, ENVELOPE_GENESIS, &record) ||
+    if (!next_record(&reader, ENVELOPE_GENESIS, &record) ||
         authority_log_init(&newcomer->log, record, &claim->token->fleet))
         return NEWCOMER_OTHER_FLEET;
     reader = reader_of(claim->records);
-    while (next_of(&reader, ENVELOPE_AUTHORITY, &record)) {
+    while (next_record(&reader, ENVELOPE_AUTHORITY, &record)) {
         int outcome = authority_log_add(&newcomer->log, record, &needed);
         if (outcome && outcome != AUTHORITY_LOG_KNOWN && outcome != AUTHORITY_LOG_FORK)
             return NEWCOMER_BAD_LOG;
     }
-    bool is_there =
+    bool has_entry =
         authority_log_has(&newcomer->log, claim->token->authority_number, &claim->token->authority_head);
-    return is_there ? 0 : NEWCOMER_OLD_LOG;
+    return has_entry ? 0 : NEWCOMER_OLD_LOG;
 }
 
-// The admission they named, the invite it rests on and who signed both.
+// Verifies our admission record, the invite that it refers to, and the signers of both.
 static int check_admission(struct newcomer *newcomer, const struct newcomer_claim *claim)
 {
     const struct directory_record *admission = directory_find_record(&newcomer->directory, &claim->admission);
@@ -72,7 +72,8 @@ static int check_admission(struct newcomer *newcomer, const struct newcomer_clai
     return newcomer->self && !newcomer->self->is_revoked ? 0 : NEWCOMER_NOT_ADMITTED;
 }
 
-// True when it is the word of a node we know about itself; *ret_forged: of such a node, but not signed by it.
+// Returns true if `record` is a valid alive record of another known node. Sets *ret_forged if the record
+// names such a node but has an invalid signature.
 static bool is_member(const struct newcomer *newcomer, struct bytes record, bool *ret_forged)
 {
     struct envelope envelope;
@@ -88,13 +89,13 @@ static bool is_member(const struct newcomer *newcomer, struct bytes record, bool
     return !*ret_forged && member_alive_decode(envelope.body, &arena, &alive) == 0;
 }
 
-static int take_members(struct newcomer *newcomer, const struct newcomer_claim *claim, size_t record_count)
+static int load_members(struct newcomer *newcomer, const struct newcomer_claim *claim, size_t record_count)
 {
     struct bytes record;
     bool is_forged = false;
     newcomer->members = base_alloc(record_count + 1, sizeof *newcomer->members);
     struct reader reader = reader_of(claim->records);
-    while (!is_forged && next_of(&reader, ENVELOPE_ALIVE, &record)) {
+    while (!is_forged && next_record(&reader, ENVELOPE_ALIVE, &record)) {
         if (is_member(newcomer, record, &is_forged))
             newcomer->members[newcomer->member_count++] = record;
     }
@@ -108,12 +109,12 @@ int newcomer_init(struct newcomer *newcomer, const struct newcomer_claim *claim)
     directory_init(&newcomer->directory);
     int outcome = count_all(claim->records, &count);
     if (outcome == 0)
-        outcome = take_log(newcomer, claim);
+        outcome = load_log(newcomer, claim);
     if (outcome == 0 && !nodes_fill(claim->records, &newcomer->log, &newcomer->directory))
         outcome = NEWCOMER_FORGED;
     if (outcome == 0)
         outcome = check_admission(newcomer, claim);
-    return outcome ? outcome : take_members(newcomer, claim, count);
+    return outcome ? outcome : load_members(newcomer, claim, count);
 }
 
 void newcomer_deinit(struct newcomer *newcomer)
@@ -127,15 +128,15 @@ void newcomer_deinit(struct newcomer *newcomer)
 const char *newcomer_outcome_text(int outcome)
 {
     static const char *const TEXTS[] = {
-        [0] = "all of it holds",
+        [0] = "all records are valid",
         [NEWCOMER_MALFORMED] = "its records cannot be read by this version",
         [NEWCOMER_OTHER_FLEET] = "it belongs to another fleet than the token",
-        [NEWCOMER_BAD_LOG] = "its authority log is not signed by the root of the fleet",
+        [NEWCOMER_BAD_LOG] = "its authority log is not signed by the fleet's root key",
         [NEWCOMER_OLD_LOG] = "its authority log lacks the entry that the token names",
-        [NEWCOMER_FORGED] = "it shows records whose signatures do not hold",
+        [NEWCOMER_FORGED] = "it sent records with invalid signatures",
         [NEWCOMER_OTHER_INVITER] = "the admission is not signed by the node that invited this machine",
         [NEWCOMER_NOT_OUR_INVITE] = "the admission belongs to another token",
-        [NEWCOMER_NOT_ADMITTED] = "its admission does not hold for the key of this machine",
+        [NEWCOMER_NOT_ADMITTED] = "its admission is not valid for this machine's key",
     };
-    return TEXT_AT(TEXTS, outcome, "its records do not hold");
+    return TEXT_AT(TEXTS, outcome, "its records are invalid");
 }

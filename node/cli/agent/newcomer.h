@@ -1,9 +1,10 @@
-// newcomer.h - what a machine that was let in may believe, judged from its token alone.
+// newcomer.h - verifies the records that a joining node receives, trusting only its invite token.
 //
-// The token names the fleet, an entry of its authority log and the inviter's datagram key; everything else
-// has to follow from signatures: genesis is the fleet, the log is its root's and holds that entry, the
-// invite is an operator's who may invite, the admission is the inviter's and names our key. Records about
-// other nodes that do not hold here are left out. Nothing is written before all of it holds.
+// The token names the fleet, one entry of its authority log and the inviting node's datagram key. Everything
+// else must follow from signatures: the genesis record matches the fleet id, the log is signed by the root
+// key and contains that entry, the invite is signed by an operator with the right to invite, and the
+// admission is signed by the inviting node and names our key. Records about other nodes that cannot be
+// validated are dropped. Nothing is written to disk until all checks pass.
 #ifndef NODE_CLI_AGENT_NEWCOMER_H
 #define NODE_CLI_AGENT_NEWCOMER_H
 
@@ -11,14 +12,14 @@
 #include "proto/token.h"
 
 enum {
-    NEWCOMER_MALFORMED = 1,  // records that cannot be read, or too many
-    NEWCOMER_OTHER_FLEET,    // no genesis, or that of another fleet
-    NEWCOMER_BAD_LOG,        // an authority entry the root did not sign
-    NEWCOMER_OLD_LOG,        // without the entry the token names
-    NEWCOMER_FORGED,         // a record about nodes or members whose signature does not hold
-    NEWCOMER_OTHER_INVITER,  // the admission is not by the node whose key the token has
-    NEWCOMER_NOT_OUR_INVITE, // it rests on an invite for another token
-    NEWCOMER_NOT_ADMITTED,   // the record that is to admit us does not hold, or names another key
+    NEWCOMER_MALFORMED = 1,  // the records are unreadable or too many
+    NEWCOMER_OTHER_FLEET,    // the genesis record is missing or belongs to another fleet
+    NEWCOMER_BAD_LOG,        // an authority log entry is not signed by the root key
+    NEWCOMER_OLD_LOG,        // the log does not contain the entry that the token names
+    NEWCOMER_FORGED,         // a node or member record has an invalid signature
+    NEWCOMER_OTHER_INVITER,  // the admission is not signed by the node that the token names
+    NEWCOMER_NOT_OUR_INVITE, // the admission refers to the invite of another token
+    NEWCOMER_NOT_ADMITTED,   // our admission record is invalid or names another key
 };
 
 enum {
@@ -28,21 +29,21 @@ enum {
 struct newcomer_claim {
     const struct token *token;
     struct public_key node_key;
-    struct record_id admission; // what the inviter says admits us
-    struct bytes records;       // a parcel (proto/parcel.h); is looked at until newcomer_deinit
+    struct record_id admission; // id of our admission record, according to the inviting node
+    struct bytes records;       // a parcel (proto/parcel.h); borrowed until newcomer_deinit()
 };
 
 struct newcomer {
     struct authority_log log;
     struct directory directory;
-    const struct directory_node *self; // in the directory
-    struct bytes *members;             // owned; alive records (kind 30) of nodes in the directory; views
+    const struct directory_node *self; // this node's entry in `directory`
+    struct bytes *members;             // owned array of views of the known nodes' alive records (kind 30)
     size_t member_count;
 };
 
-// 0 or an outcome; newcomer_deinit is needed after either.
+// Verifies the received records. Returns 0 or a NEWCOMER_ error. Call newcomer_deinit() in both cases.
 int newcomer_init(struct newcomer *newcomer, const struct newcomer_claim *claim) WARN_UNUSED;
-void newcomer_deinit(struct newcomer *newcomer); // safe on a zeroed one
+void newcomer_deinit(struct newcomer *newcomer); // safe on a zeroed struct
 
 const char *newcomer_outcome_text(int outcome);
 

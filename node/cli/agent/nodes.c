@@ -9,16 +9,16 @@
 #include "proto/text.h"
 #include "proto/typo.h"
 
-enum { PASS_COUNT_MAX = 64 }; // whoever shows records in a decent order needs one or two
+enum { PASS_COUNT_MAX = 64 }; // records in a sensible order need only one or two passes
 
-static bool is_about_nodes(struct bytes record)
+static bool is_node_record(struct bytes record)
 {
     return record.size && record.size <= LIMIT_RECORD_SIZE_MAX && record.data[0] >= ENVELOPE_INVITE &&
            record.data[0] <= ENVELOPE_NODE;
 }
 
-// A record may rest on another that comes later (an admission on its invite, keys on their admission), so
-// what is refused for that reason is tried again as long as anything else goes in.
+// Adds the records to the directory in several passes, because a record may depend on a later one (an
+// admission on its invite, keys on their admission). Returns false if a record is forged or malformed.
 static bool add_all(struct bytes *records, size_t count, const struct authority_log *log,
                     struct directory *directory)
 {
@@ -43,7 +43,7 @@ bool nodes_fill(struct bytes parcel, const struct authority_log *log, struct dir
     size_t count = 0, capacity = 0;
     struct reader reader = reader_of(parcel);
     while (parcel_next(&reader, &record))
-        if (is_about_nodes(record))
+        if (is_node_record(record))
             *APPEND(records, count, capacity) = record;
     bool is_genuine = add_all(records, count, log, directory);
     free(records);
@@ -70,11 +70,11 @@ int nodes_load(struct session *session)
     client_send(client, &(struct control_request){.kind = CONTROL_AUTHORITY,
                                                   .from_number = authority_log_get_head(log).number + 1});
     while (client_next(client, CONTROL_REPLY_RECORD, &reply))
-        if (is_about_nodes(reply.is.record))
+        if (is_node_record(reply.is.record))
             parcel_add(&records, reply.is.record);
     RETURN_IF_ERROR(client_end(client));
     if (!nodes_fill(buffer_view(&records), log, &session->directory))
-        return print_failure("the agent shows records about nodes that are not genuine; do not trust it");
+        return print_failure("the agent sent forged or malformed node records; do not trust it");
     return COMMAND_DONE;
 }
 
@@ -84,45 +84,46 @@ int nodes_open(const struct command_line *line, struct session *ret_session)
     return nodes_load(ret_session);
 }
 
-static bool is_called(const struct node_id *id, const char *name, const char *text)
+static bool matches_node(const struct node_id *id, const char *name, const char *text)
 {
     return strcmp(name, text) == 0 ||
            (strlen(text) >= 6 && text_starts_with(print_hex(id, sizeof *id).text, text));
 }
 
-static int refuse_two(const char *text, const struct node_id *one, const struct node_id *other)
+static int fail_ambiguous(const char *text, const struct node_id *one, const struct node_id *other)
 {
-    return print_failure("two nodes are called %s; name one by its id: %s or %s", text,
+    return print_failure("two nodes are called %s; specify one by its id: %s or %s", text,
                          print_hex(one, 4).text, print_hex(other, 4).text);
 }
 
-// Members first, then those that left, then those that were expelled.
+// Resolves a name or id prefix to a node id. Prefers current members, then nodes that left, then expelled
+// nodes.
 static int find_id(struct session *session, const char *text, struct node_id *ret_id)
 {
     struct control_reply reply;
-    struct node_id here[2], left = {{0}};
+    struct node_id current[2], left = {{0}};
     size_t count = 0;
     client_send(&session->client, &(struct control_request){.kind = CONTROL_MEMBERS});
     while (client_next(&session->client, CONTROL_REPLY_MEMBER, &reply)) {
         const struct control_member *member = &reply.is.member;
-        if (!is_called(&member->node, member->name, text))
+        if (!matches_node(&member->node, member->name, text))
             continue;
         if (member->state == CONTROL_LEFT)
             left = member->node;
-        else if (count < COUNT_OF(here))
-            here[count++] = member->node;
+        else if (count < COUNT_OF(current))
+            current[count++] = member->node;
     }
     int status = client_end(&session->client);
     if (status == COMMAND_DONE && count > 1)
-        return refuse_two(text, &here[0], &here[1]);
-    *ret_id = count ? here[0] : left;
+        return fail_ambiguous(text, &current[0], &current[1]);
+    *ret_id = count ? current[0] : left;
     for (const struct directory_node *node = NULL; (node = directory_next(&session->directory, node));)
-        if (node_id_is_zero(ret_id) && is_called(&node->id, node->name, text))
+        if (node_id_is_zero(ret_id) && matches_node(&node->id, node->name, text))
             *ret_id = node->id;
     return status;
 }
 
-static int refuse_unknown(const struct directory *directory, const char *text)
+static int fail_unknown(const struct directory *directory, const char *text)
 {
     struct typo typo = {.typed = text};
     for (const struct directory_node *node = NULL; (node = directory_next(directory, node));)
@@ -137,16 +138,16 @@ int nodes_find(struct session *session, const char *text, const struct directory
     struct node_id id = {{0}};
     RETURN_IF_ERROR(find_id(session, text, &id));
     *ret_node = directory_find(&session->directory, &id);
-    return *ret_node ? COMMAND_DONE : refuse_unknown(&session->directory, text);
+    return *ret_node ? COMMAND_DONE : fail_unknown(&session->directory, text);
 }
 
 int nodes_check_unique(const struct directory *directory, const char *text, const struct directory_node *node)
 {
     for (const struct directory_node *other = NULL; (other = directory_next(directory, other));) {
-        if (other == node || !is_called(&other->id, other->name, text))
+        if (other == node || !matches_node(&other->id, other->name, text))
             continue;
-        print_notice("%s is no member any more", print_hex(&other->id, 4).text);
-        return refuse_two(text, &node->id, &other->id);
+        print_notice("%s is no longer in the fleet", print_hex(&other->id, 4).text);
+        return fail_ambiguous(text, &node->id, &other->id);
     }
     return COMMAND_DONE;
 }
@@ -158,8 +159,8 @@ int nodes_check_scope(const struct session *session, const struct labels *labels
     const struct permission_request request = {
         .action = SCOPE_INVITE, .labels = labels, .authority_number = signer->authority_number};
     RETURN_IF_ERROR(sign_check(signer, SCOPE_INVITE, NULL, NULL));
-    if (permission_judge(&session->trust.log, &operator_, &request) != PERMISSION_GRANTED)
-        return print_failure("operator %s may only invite and change machines with the labels of its scope",
+    if (permission_check(&session->trust.log, &operator_, &request) != PERMISSION_GRANTED)
+        return print_failure("operator %s may only invite and change nodes with the labels of its scope",
                              signer->operator_->name);
     return COMMAND_DONE;
 }
@@ -197,8 +198,8 @@ int nodes_expel(const struct session *session, const struct directory_node *node
         if (admission->kind == ENVELOPE_ADMISSION && node_id_equal(&admission->signer, &node->id))
             buffer_add(&kept, admission->id.hash.b, AUTHORITY_KEPT_SIZE);
     if (kept.size > (size_t)LIMIT_KEPT_COUNT_MAX * AUTHORITY_KEPT_SIZE)
-        return print_failure("%s let in more than %d machines, too many for one record; the root can "
-                             "revoke its key",
+        return print_failure("%s admitted more than %d nodes, too many for one record; revoke its key with "
+                             "the root key instead",
                              node->name, LIMIT_KEPT_COUNT_MAX);
     record.is_expelled = true;
     record.is_purged = is_purged;

@@ -23,9 +23,9 @@ int option_name(const struct command_line *line, const char *option, char ret_na
 {
     const char *name = command_line_find(line, option);
     if (name && !name_is_valid(bytes_of_text(name)))
-        return print_usage(
-            "--%s `%.80s` is no name: letters, digits, `.`, `_` and `-`, at most %d, a letter or digit first",
-            option, name, LIMIT_NAME_SIZE_MAX);
+        return print_usage("--%s `%.80s` is not a valid name: use at most %d letters, digits, `.`, `_` and "
+                           "`-`, starting with a letter or digit",
+                           option, name, LIMIT_NAME_SIZE_MAX);
     if (name)
         snprintf(ret_name, NAME_ROOM, "%s", name);
     return COMMAND_DONE;
@@ -33,7 +33,7 @@ int option_name(const struct command_line *line, const char *option, char ret_na
 
 int option_labels(const struct command_line *line, struct arena *arena, struct labels *ret_labels)
 {
-    arena->ceiling = SIZE_MAX; // the size of argv bounds it
+    arena->ceiling = SIZE_MAX; // the size of argv already limits the allocation
     struct job_file_node *map = job_file_map(arena);
     struct job_file_error error;
     int status = add_options_pairs(line, "label", arena, map);
@@ -45,10 +45,10 @@ int option_labels(const struct command_line *line, struct arena *arena, struct l
 
 int option_check_host(const char *where, const char *text)
 {
-    if (socket_is_place(text, 0))
+    if (socket_is_endpoint(text, 0))
         return COMMAND_DONE;
-    return print_usage("%s %s: write a name or an address, perhaps with a port, like 192.0.2.7:%d", where,
-                       text, OPTION_PORT_DEFAULT);
+    return print_usage("%s %s: expected a host name or address with an optional port, like 192.0.2.7:%d",
+                       where, text, OPTION_PORT_DEFAULT);
 }
 
 int option_find_host(const char *where, const char *text, uint16_t port, struct socket_lookup *ret_host)
@@ -59,11 +59,11 @@ int option_find_host(const char *where, const char *text, uint16_t port, struct 
     return COMMAND_DONE;
 }
 
-int option_count(const struct command_line *line, const char *option, uint32_t most, uint32_t *ret_count)
+int option_count(const struct command_line *line, const char *option, uint32_t max, uint32_t *ret_count)
 {
     const char *text = command_line_find(line, option);
-    if (text && !command_line_parse_count(text, most, ret_count))
-        return print_usage("--%s %s: write a number from 1 to %u", option, text, most);
+    if (text && !command_line_parse_count(text, max, ret_count))
+        return print_usage("--%s %s: expected a number from 1 to %u", option, text, max);
     return COMMAND_DONE;
 }
 

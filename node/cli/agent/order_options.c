@@ -7,15 +7,16 @@
 #include "node/cli/agent/nodes.h"
 #include "node/cli/output/print.h"
 
-static int read_variables(const struct command_line *line, struct order_options *room, struct order *order)
+static int read_variables(const struct command_line *line, struct order_options *storage, struct order *order)
 {
     const char *text;
-    order->variables = room->variables;
+    order->variables = storage->variables;
     for (size_t i = 0; (text = command_line_find_nth(line, "env", i)); i++) {
         if (i == ORDER_VARIABLE_COUNT_MAX)
-            return print_usage("--env: an order holds at most %d variables; put the others into the job",
-                               ORDER_VARIABLE_COUNT_MAX);
-        room->variables[order->variable_count++] = text;
+            return print_usage(
+                "--env: a manual run accepts at most %d variables; put the others into the job",
+                ORDER_VARIABLE_COUNT_MAX);
+        storage->variables[order->variable_count++] = text;
         const char *problem = order_variable_problem(order, i);
         if (problem)
             return print_usage("--env: `%.*s` %s", (int)MIN_OF(strcspn(text, "="), (size_t)80), text,
@@ -24,10 +25,10 @@ static int read_variables(const struct command_line *line, struct order_options 
     return COMMAND_DONE;
 }
 
-static bool are_texts(const char *const *words, size_t count)
+static bool are_utf8(const char *const *words, size_t count)
 {
     for (size_t i = 0; i < count; i++)
-        if (!name_is_text(bytes_of_text(words[i]), ORDER_WORDS_SIZE_MAX))
+        if (!name_is_text(bytes_of_text(words[i]), ORDER_OVERRIDE_SIZE_MAX))
             return false;
     return true;
 }
@@ -36,28 +37,28 @@ static int check_changes(const struct command_line *line, const struct order *or
 {
     if (command_line_has(line, "from"))
         return print_usage(
-            "--from: past due times run as the job is defined; leave out --env and other arguments");
+            "--from: past due times run as the job is defined; omit --env and replacement arguments");
     if (order->argument_count > ORDER_ARGUMENT_COUNT_MAX)
-        return print_usage("%zu arguments, and an order holds at most %d; hand them over in a file",
+        return print_usage("%zu arguments given, but a manual run accepts at most %d; pass them in a file",
                            order->argument_count, ORDER_ARGUMENT_COUNT_MAX);
-    if (order_words_size(order) > ORDER_WORDS_SIZE_MAX)
-        return print_usage(
-            "arguments and variables have %zu bytes, and an order holds at most %d; hand them over in a file",
-            order_words_size(order), ORDER_WORDS_SIZE_MAX);
-    if (!are_texts(order->arguments, order->argument_count) ||
-        !are_texts(order->variables, order->variable_count))
-        return print_usage("an argument or variable is not UTF-8 text; hand it over in a file");
+    if (order_override_size(order) > ORDER_OVERRIDE_SIZE_MAX)
+        return print_usage("arguments and variables total %zu bytes, but a manual run accepts at most %d; "
+                           "pass them in a file",
+                           order_override_size(order), ORDER_OVERRIDE_SIZE_MAX);
+    if (!are_utf8(order->arguments, order->argument_count) ||
+        !are_utf8(order->variables, order->variable_count))
+        return print_usage("an argument or variable is not UTF-8 text; pass it in a file");
     return COMMAND_DONE;
 }
 
 static int read_changes(const struct command_line *line, const struct session *session,
-                        struct order_options *room, struct order *order)
+                        struct order_options *storage, struct order *order)
 {
     const struct definition *definition = &session->view.signed_.definition;
     order->has_arguments = line->has_rest;
     order->arguments = line->rest;
     order->argument_count = line->rest_count;
-    RETURN_IF_ERROR(read_variables(line, room, order));
+    RETURN_IF_ERROR(read_variables(line, storage, order));
     if (!order->has_arguments && !order->variable_count)
         return COMMAND_DONE;
     memcpy(order->user, definition->user, sizeof order->user);
@@ -71,47 +72,48 @@ static int check_node(const struct session *session, const struct directory_node
     const struct authority_log_operator *by = session->signer.operator_;
     const char *job = name_short_job(session->view.job);
     if (node->is_revoked || node->has_lost_name)
-        return print_failure("--on %s: it is no member any more; `katydid members` lists those that are",
-                             node->name);
+        return print_failure(
+            "--on %s: the node is no longer in the fleet; `katydid members` lists the current nodes",
+            node->name);
     if (definition->node[0] && strcmp(definition->node, node->name) != 0)
-        return print_failure("--on %s: %s is pinned to %s; leave out --on to run it there", node->name, job,
+        return print_failure("--on %s: %s is pinned to %s; omit --on to run it there", node->name, job,
                              definition->node);
     if (!definition_allows_name(definition, node->name))
-        return print_failure("--on %s: %s is never to run there; `katydid show %s` says so", node->name, job,
-                             job);
+        return print_failure("--on %s: %s excludes this node; see `katydid show %s`", node->name, job, job);
     if (!labels_cover(&node->labels, &definition->where))
-        return print_failure("--on %s: it lacks labels that %s asks for; `katydid show %s` names them",
+        return print_failure("--on %s: the node lacks labels that %s requires; see `katydid show %s`",
                              node->name, job, job);
     if (definition->parts.kind == PARTS_NODES)
-        return print_failure("--on %s: %s is ok only when it has run on %u nodes; leave out --on", node->name,
-                             job, (unsigned)definition->parts.count);
+        return print_failure("--on %s: %s must run on %u nodes to succeed; omit --on", node->name, job,
+                             (unsigned)definition->parts.count);
     if (!scope_has_node(&by->grants[by->grant_count - 1].scope, &node->labels))
-        return print_failure("--on %s: operator %s may only use machines with the labels of its scope",
+        return print_failure("--on %s: operator %s may only use nodes with the labels of its scope",
                              node->name, by->name);
     return COMMAND_DONE;
 }
 
-// A node that owns the job itself finds the order when it is back; an owner elsewhere needs it to be here.
+// Fails if the target node is offline. A job that is pinned or runs on all nodes is exempt, because the
+// target owns the job and finds the request when it comes back.
 static int check_alive(struct session *session, const struct directory_node *node)
 {
     const struct definition *definition = &session->view.signed_.definition;
     struct control_reply reply;
-    bool is_here = false;
+    bool is_alive = false;
     if (definition->node[0] || definition->spread == DEFINITION_SPREAD_ALL)
         return COMMAND_DONE;
     client_send(&session->client, &(struct control_request){.kind = CONTROL_MEMBERS});
     while (client_next(&session->client, CONTROL_REPLY_MEMBER, &reply))
-        is_here |=
+        is_alive |=
             node_id_equal(&reply.is.member.node, &node->id) && reply.is.member.state <= CONTROL_SUSPECT;
     RETURN_IF_ERROR(client_end(&session->client));
-    if (!is_here)
-        return print_failure("--on %s: it is not alive, as seen from here; `katydid members` shows who is",
-                             node->name);
+    if (!is_alive)
+        return print_failure("--on %s: the node appears to be offline; see `katydid members`", node->name);
     return COMMAND_DONE;
 }
 
-// A pinned job needs no target, and without one the others can tell that its node was away.
-static int read_target(const char *text, struct session *session, struct order_options *room,
+// Resolves --on and sets the request's target node. A pinned job gets no target, which lets other nodes
+// record that its node was offline.
+static int read_target(const char *text, struct session *session, struct order_options *storage,
                        struct order *order)
 {
     const struct directory_node *node = NULL;
@@ -120,17 +122,17 @@ static int read_target(const char *text, struct session *session, struct order_o
     RETURN_IF_ERROR(check_node(session, node));
     RETURN_IF_ERROR(check_alive(session, node));
     if (!session->view.signed_.definition.node[0]) {
-        room->target = node->id;
-        order->targets = &room->target;
+        storage->target = node->id;
+        order->targets = &storage->target;
         order->target_count = 1;
     }
     return COMMAND_DONE;
 }
 
-int order_options_read(const struct command_line *line, struct session *session, struct order_options *room,
-                       struct order *order)
+int order_options_read(const struct command_line *line, struct session *session,
+                       struct order_options *storage, struct order *order)
 {
     const char *node = command_line_find(line, "on");
-    RETURN_IF_ERROR(read_changes(line, session, room, order));
-    return node ? read_target(node, session, room, order) : COMMAND_DONE;
+    RETURN_IF_ERROR(read_changes(line, session, storage, order));
+    return node ? read_target(node, session, storage, order) : COMMAND_DONE;
 }

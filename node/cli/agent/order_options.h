@@ -1,17 +1,19 @@
-// order_options.h - what `run` adds to an order: other arguments, --env and --on.
+// order_options.h - parses the options of `run` that go into a run request: replacement arguments, --env and
+// --on.
 #ifndef NODE_CLI_AGENT_ORDER_OPTIONS_H
 #define NODE_CLI_AGENT_ORDER_OPTIONS_H
 
 #include "node/cli/agent/session.h"
 #include "proto/change.h"
 
-struct order_options { // what the order points into, beside the command line
+struct order_options { // storage that the run request points into, in addition to argv
     const char *variables[ORDER_VARIABLE_COUNT_MAX];
     struct node_id target;
 };
 
-// For the job of session_open_job; sees to it that the signer may. A command_status, said on stderr.
-int order_options_read(const struct command_line *line, struct session *session, struct order_options *room,
-                       struct order *order) WARN_UNUSED;
+// Applies the options to a run request for the job loaded by session_open_job(), and checks that the signer
+// is allowed to use them. Returns a command_status and prints errors to stderr.
+int order_options_read(const struct command_line *line, struct session *session,
+                       struct order_options *storage, struct order *order) WARN_UNUSED;
 
 #endif

@@ -14,7 +14,7 @@
 #include "node/io/clock.h"
 #include "proto/bytes.h"
 
-// Affordable on a machine with 64 MB, and slow enough to guess against.
+// Argon2id costs: low enough for a machine with 64 MB, high enough to slow down guessing.
 enum {
     OPERATIONS = 4,
     MEMORY_KIB = 16 * 1024,
@@ -22,45 +22,47 @@ enum {
     MEMORY_KIB_MAX = 1024 * 1024,
 };
 
-static const int ENDINGS[] = {SIGINT, SIGTERM};
-static struct { // while the terminal does not echo
+static const int SIGNALS[] = {SIGINT, SIGTERM};
+static struct { // state to restore after terminal echo was disabled
     int terminal;
     struct termios before;
-    struct sigaction actions[COUNT_OF(ENDINGS)];
-} hushed;
+    struct sigaction actions[COUNT_OF(SIGNALS)];
+} saved;
 
-static void echo_again(void)
+static void restore_echo(void)
 {
-    tcsetattr(hushed.terminal, TCSAFLUSH, &hushed.before);
-    for (size_t i = 0; i < COUNT_OF(ENDINGS); i++)
-        sigaction(ENDINGS[i], &hushed.actions[i], NULL);
+    tcsetattr(saved.terminal, TCSAFLUSH, &saved.before);
+    for (size_t i = 0; i < COUNT_OF(SIGNALS); i++)
+        sigaction(SIGNALS[i], &saved.actions[i], NULL);
 }
 
-// A shell would put that right after its own child, but not after one of `katydid web`.
-static void interrupted(int number)
+// Restores terminal echo before the signal ends the process. A shell would do this for its own child, but not
+// for a child of `katydid web`.
+static void on_signal(int number)
 {
-    echo_again();
+    restore_echo();
     raise(number);
 }
 
-static bool hush(int terminal)
+static bool disable_echo(int terminal)
 {
-    hushed.terminal = terminal;
-    if (tcgetattr(terminal, &hushed.before))
+    saved.terminal = terminal;
+    if (tcgetattr(terminal, &saved.before))
         return false;
-    struct termios quiet = hushed.before;
+    struct termios quiet = saved.before;
     quiet.c_lflag &= (tcflag_t)~ECHO;
-    for (size_t i = 0; i < COUNT_OF(ENDINGS); i++)
-        sigaction(ENDINGS[i], &(struct sigaction){.sa_handler = interrupted}, &hushed.actions[i]);
+    for (size_t i = 0; i < COUNT_OF(SIGNALS); i++)
+        sigaction(SIGNALS[i], &(struct sigaction){.sa_handler = on_signal}, &saved.actions[i]);
     tcsetattr(terminal, TCSAFLUSH, &quiet);
     return true;
 }
 
-// One line from the terminal itself, so that a pipe on stdin is left alone; false when there is none.
-static bool ask(const char *question, char **ret_answer)
+// Reads one line from /dev/tty without echo, leaving stdin untouched. Returns false if there is no terminal
+// or no input.
+static bool prompt(const char *question, char **ret_answer)
 {
     int terminal = open("/dev/tty", O_RDWR | O_CLOEXEC);
-    if (terminal < 0 || !hush(terminal)) {
+    if (terminal < 0 || !disable_echo(terminal)) {
         if (terminal >= 0)
             close(terminal);
         return false;
@@ -68,8 +70,8 @@ static bool ask(const char *question, char **ret_answer)
     char answer[PASSPHRASE_SIZE_MAX + 1];
     bool is_asked = dprintf(terminal, "%s", question) > 0;
     ssize_t part =
-        is_asked ? read(terminal, answer, sizeof answer - 1) : -1; // a terminal gives a line at a time
-    echo_again();
+        is_asked ? read(terminal, answer, sizeof answer - 1) : -1; // a terminal read returns one line
+    restore_echo();
     dprintf(terminal, "\n");
     close(terminal);
     answer[MAX_OF(part, (ssize_t)0)] = '\0';
@@ -87,17 +89,17 @@ int passphrase_ask(const char *what, bool is_new, char **ret_passphrase)
         *ret_passphrase = base_copy_text(given);
         return COMMAND_DONE;
     }
-    if (!ask(print_format("passphrase for %s: ", what).text, ret_passphrase))
+    if (!prompt(print_format("passphrase for %s: ", what).text, ret_passphrase))
         return print_failure(
-            "%s needs a passphrase and there is no terminal to ask on; set KATYDID_PASSPHRASE", what);
+            "%s needs a passphrase, but there is no terminal to prompt on; set KATYDID_PASSPHRASE", what);
     char *again = NULL;
-    bool is_sure = !is_new || (ask("again: ", &again) && strcmp(again, *ret_passphrase) == 0);
+    bool is_confirmed = !is_new || (prompt("again: ", &again) && strcmp(again, *ret_passphrase) == 0);
     passphrase_wipe(again);
-    if (is_sure)
+    if (is_confirmed)
         return COMMAND_DONE;
     passphrase_wipe(*ret_passphrase);
     *ret_passphrase = NULL;
-    return print_failure("the two passphrases differ; nothing was done");
+    return print_failure("the passphrases do not match; nothing was changed");
 }
 
 void passphrase_wipe(char *passphrase)

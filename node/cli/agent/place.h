@@ -1,4 +1,4 @@
-// place.h - where a command is typed and by whom: the agent's directory, the person's keys and login.
+// place.h - finds the node's data directory, the user's key directory and the user's login name.
 #ifndef NODE_CLI_AGENT_PLACE_H
 #define NODE_CLI_AGENT_PLACE_H
 
@@ -6,21 +6,22 @@
 #include "proto/ids.h"
 
 #define PLACE_SYSTEM_DIR  "/var/lib/katydid"
-#define PLACE_OPENWRT_DIR "/etc/katydid/node" // its /var is in memory
+#define PLACE_OPENWRT_DIR "/etc/katydid/node" // on OpenWrt, /var is in memory
 
-// --dir, else $KATYDID_DIR, else one of those for root, else ~/.local/share/katydid. free() it.
+// Returns the node's data directory: --dir, else $KATYDID_DIR, else the system directory for root, else
+// ~/.local/share/katydid. The caller frees it.
 char *place_dir(const struct command_line *line);
-// Whom a command asks: the same; but who has named no place and has no node asks that of root, if there is
-// one.
+// Returns the directory of the agent to connect to. Like place_dir(), but falls back to the system-wide node
+// if the user chose no directory and has no node of their own.
 char *place_agent(const struct command_line *line);
-// --keys, else $KATYDID_KEYS, else ~/.config/katydid/<first 16 hexadecimal digits of the fleet id>. free()
-// it.
+// Returns the key directory: --keys, else $KATYDID_KEYS, else ~/.config/katydid/<first 16 hexadecimal digits
+// of the fleet id>. The caller frees it.
 char *place_keys(const struct command_line *line, const struct fleet_id *fleet);
-// The login somebody types under: of the process's user. Its number when the system does not know it.
+// Returns the login name of the effective user, or the numeric uid if the user has no passwd entry.
 const char *place_login(void);
 
-// Whose rights a job gets when nobody says so: the caller's login; under sudo, who called it. NULL for root
-// itself: that must be written out.
+// Returns the default user for new jobs: the caller's login, or under sudo the user who ran sudo. Returns
+// NULL for root, who must be named explicitly.
 const char *place_user(void);
 
 #endif

@@ -1,31 +1,34 @@
-// prospect.h - what will go wrong when a job runs, as far as can be seen when it is defined.
+// prospect.h - preflight warnings: reports a missing user, program or directory when a job is defined.
 //
-// On this machine users and files are looked for even before it is signed. Other machines look when they have
-// it (node/io/runner/looks.h). Nothing is refused: the script may be copied there tomorrow.
+// This machine is checked before the definition is signed. Other nodes run their checks once they have the
+// definition (node/io/runner/looks.h). The job is never rejected, because the missing file may be installed
+// later.
 #ifndef NODE_CLI_AGENT_PROSPECT_H
 #define NODE_CLI_AGENT_PROSPECT_H
 
 #include "node/cli/agent/demand.h"
 
 enum {
-    PROSPECT_NOTICE_COUNT_MAX = 10, // for all jobs of a command
-    PROSPECT_WAIT_MS = 2000,        // the same: other machines are asked no more when they have taken so long
+    PROSPECT_NOTICE_COUNT_MAX = 10, // maximum number of warnings per command
+    PROSPECT_WAIT_MS = 2000,        // total time per command to wait for other nodes' checks
 };
 
-struct prospect { // zeroed at first
+struct prospect { // state shared by all jobs of one command; starts zeroed
     struct demand_nodes nodes;
     size_t notice_count;
     uint64_t waited_ms;
-    char known_user[NAME_ROOM]; // the last that was found here: most jobs of a file have the same
+    char known_user[NAME_ROOM]; // last user found on this machine; saves repeated lookups
 };
 
 void prospect_deinit(struct prospect *prospect);
 
-// Says it on stderr. The session is one that signs. Returns on how many nodes the job may run.
-size_t prospect_tell(struct prospect *prospect, struct session *session, const struct definition *definition);
-// The same of a job that the fleet has taken, for the other machines that it names, by name or label or as
-// all.
-void prospect_tell_others(struct prospect *prospect, struct session *session,
-                          const struct definition *definition);
+// Checks the job on this machine and prints warnings to stderr. The session must be open for signing. Returns
+// the number of nodes that the job may run on.
+size_t prospect_check_local(struct prospect *prospect, struct session *session,
+                            const struct definition *definition);
+// Asks other nodes to check a job that is already saved, and prints their warnings. Only applies to jobs that
+// select nodes by name or label, or that run on all nodes.
+void prospect_check_remote(struct prospect *prospect, struct session *session,
+                           const struct definition *definition);
 
 #endif

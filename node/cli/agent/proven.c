@@ -10,7 +10,7 @@
 
 enum {
     SLOT_COUNT_MIN = 64,
-    FILE_COUNT_MAX = 4 * LIMIT_JOB_COUNT_MAX, // beyond it is begun anew: most of them are of the past
+    FILE_COUNT_MAX = 4 * LIMIT_JOB_COUNT_MAX, // a larger file is emptied, as most entries are obsolete
 };
 
 static struct record_prefix prefix_of(const struct record_id *id)
@@ -20,18 +20,18 @@ static struct record_prefix prefix_of(const struct record_id *id)
     return prefix;
 }
 
-// Where it is, or the free slot where it belongs.
-static struct record_prefix *slot_of(const struct proven *proven, const struct record_prefix *prefix)
+// Returns the slot that holds `prefix`, or the free slot where it belongs (linear probing).
+static struct record_prefix *find_slot(const struct proven *proven, const struct record_prefix *prefix)
 {
     static const struct record_prefix free_slot;
-    for (uint64_t at = bytes_load(prefix->b, sizeof at);; at++) { // of a hash any part will do
+    for (uint64_t at = bytes_load(prefix->b, sizeof at);; at++) { // the prefix is already a hash
         struct record_prefix *slot = &proven->slots[at & (proven->slot_count - 1)];
         if (memcmp(slot, prefix, sizeof *slot) == 0 || memcmp(slot, &free_slot, sizeof *slot) == 0)
             return slot;
     }
 }
 
-static void make_room(struct proven *proven, size_t count)
+static void reserve(struct proven *proven, size_t count)
 {
     struct proven larger = {.slot_count = MAX_OF(proven->slot_count, (size_t)SLOT_COUNT_MIN)};
     while (larger.slot_count < 2 * count)
@@ -40,16 +40,16 @@ static void make_room(struct proven *proven, size_t count)
         return;
     larger.slots = base_alloc(larger.slot_count, sizeof *larger.slots);
     for (size_t i = 0; i < proven->slot_count; i++)
-        *slot_of(&larger, &proven->slots[i]) = proven->slots[i];
+        *find_slot(&larger, &proven->slots[i]) = proven->slots[i];
     free(proven->slots);
     proven->slots = larger.slots;
     proven->slot_count = larger.slot_count;
 }
 
-static void keep(struct proven *proven, const struct record_prefix *prefix)
+static void insert(struct proven *proven, const struct record_prefix *prefix)
 {
-    make_room(proven, ++proven->count);
-    *slot_of(proven, prefix) = *prefix;
+    reserve(proven, ++proven->count);
+    *find_slot(proven, prefix) = *prefix;
 }
 
 static bool is_usable(int file, size_t *ret_count)
@@ -59,8 +59,8 @@ static bool is_usable(int file, size_t *ret_count)
         status.st_mode & 077)
         return false;
     *ret_count = (size_t)status.st_size / sizeof(struct record_prefix);
-    bool is_whole = (size_t)status.st_size % sizeof(struct record_prefix) == 0;
-    if (is_whole && *ret_count <= FILE_COUNT_MAX)
+    bool is_aligned = (size_t)status.st_size % sizeof(struct record_prefix) == 0;
+    if (is_aligned && *ret_count <= FILE_COUNT_MAX)
         return true;
     *ret_count = 0;
     return ftruncate(file, 0) == 0;
@@ -70,10 +70,10 @@ static void load(struct proven *proven, size_t count)
 {
     struct record_prefix part[1024];
     ssize_t size;
-    make_room(proven, count);
+    reserve(proven, count);
     while ((size = read(proven->file, part, sizeof part)) > 0)
         for (size_t i = 0; i < (size_t)size / sizeof *part; i++)
-            keep(proven, &part[i]);
+            insert(proven, &part[i]);
 }
 
 struct proven *proven_open(const char *directory)
@@ -81,7 +81,7 @@ struct proven *proven_open(const char *directory)
     struct proven *proven = base_alloc(1, sizeof *proven);
     AUTO_FREE char *path = keystore_path(directory, "proven");
     size_t count = 0;
-    make_room(proven, 0);
+    reserve(proven, 0);
     proven->file = open(path, O_RDWR | O_CREAT | O_APPEND | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK, 0600);
     if (proven->file >= 0 && is_usable(proven->file, &count)) {
         load(proven, count);
@@ -97,7 +97,8 @@ void proven_close(struct proven *proven)
     if (!proven)
         return;
     if (proven->file >= 0) {
-        (void)!write(proven->file, proven->fresh.data, proven->fresh.size); // what is lost is checked again
+        // If this write fails, the signatures are simply verified again next time.
+        (void)!write(proven->file, proven->fresh.data, proven->fresh.size);
         close(proven->file);
     }
     buffer_deinit(&proven->fresh);
@@ -108,7 +109,7 @@ void proven_close(struct proven *proven)
 bool proven_has(const struct proven *proven, const struct record_id *id)
 {
     struct record_prefix prefix = prefix_of(id);
-    return memcmp(slot_of(proven, &prefix), &prefix, sizeof prefix) == 0;
+    return memcmp(find_slot(proven, &prefix), &prefix, sizeof prefix) == 0;
 }
 
 void proven_add(struct proven *proven, const struct record_id *id)
@@ -116,6 +117,6 @@ void proven_add(struct proven *proven, const struct record_id *id)
     struct record_prefix prefix = prefix_of(id);
     if (proven_has(proven, id))
         return;
-    keep(proven, &prefix);
+    insert(proven, &prefix);
     buffer_add(&proven->fresh, &prefix, sizeof prefix);
 }

@@ -1,9 +1,10 @@
-// proven.h - records whose signatures this person's commands have verified, so that none is verified twice.
+// proven.h - a persistent cache of the records whose signatures this user's commands have verified.
 //
-// A signature takes longer to check than all else that `katydid jobs` does for a job. Remembered is how the
-// record's id begins: that is a hash of all that was signed and of the key, so nobody can show anything else
-// under it. Whether the signer may sign that is judged each time. The file `proven` of the key directory
-// (keystore.h) has one after the other; when it is lost or damaged, signatures are checked again.
+// Verifying a signature takes longer than everything else that `katydid jobs` does for a job. The cache
+// stores a prefix of the record id. The id is a hash of the signed content and the key, so an attacker cannot
+// present other content under it. The signer's permissions are not cached. The prefixes are appended to the
+// file `proven` in the key directory (keystore.h). If that file is lost or damaged, signatures are verified
+// again.
 #ifndef NODE_CLI_AGENT_PROVEN_H
 #define NODE_CLI_AGENT_PROVEN_H
 
@@ -11,15 +12,16 @@
 #include "proto/ids.h"
 
 struct proven {
-    int file;                    // -1: none, all is forgotten with this command
-    struct record_prefix *slots; // owned; a hash table, at most half full; zeroes: free
+    int file;                    // the cache file, or -1 if the cache is in memory only
+    struct record_prefix *slots; // owned; hash table, at most half full; a zeroed slot is free
     size_t slot_count;           // a power of two
     size_t count;
-    struct buffer fresh; // owned: what the file has not yet
+    struct buffer fresh; // owned; prefixes that are not yet written to the file
 };
 
-struct proven *proven_open(const char *directory); // of keys; it need not be there
-void proven_close(struct proven *proven);          // writes what is new; NULL is fine
+// Loads the cache from the key directory. If that directory does not exist, the cache is in memory only.
+struct proven *proven_open(const char *directory);
+void proven_close(struct proven *proven); // Saves new entries and frees the cache. Accepts NULL.
 bool proven_has(const struct proven *proven, const struct record_id *id);
 void proven_add(struct proven *proven, const struct record_id *id);
 

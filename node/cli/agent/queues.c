@@ -5,37 +5,37 @@
 
 #include "node/io/json/reply_json.h"
 
-static void keep_text(struct arena *arena, const char **text)
+static void copy_text(struct arena *arena, const char **text)
 {
     *text = arena_text(arena, bytes_of_text(*text));
 }
 
-static void keep_resources(struct arena *arena, struct resources *resources)
+static void copy_resources(struct arena *arena, struct resources *resources)
 {
     if (!resources->count)
         return;
-    struct resources_item *items = arena_take(arena, resources->count, sizeof *items);
+    struct resources_item *items = arena_alloc(arena, resources->count, sizeof *items);
     resources->items = memcpy(items, resources->items, resources->count * sizeof *items);
 }
 
-static void keep_node(struct queues *queues, const struct control_queue *queue)
+static void add_node(struct queues *queues, const struct control_queue *queue)
 {
     struct queues_node *node = APPEND(queues->nodes, queues->node_count, queues->node_capacity);
     *node = (struct queues_node){.queue = *queue, .turn_index = queues->turn_count};
-    keep_text(&queues->arena, &node->queue.node);
-    keep_text(&queues->arena, &node->queue.discipline);
-    keep_resources(&queues->arena, &node->queue.capacity);
-    keep_resources(&queues->arena, &node->queue.used);
+    copy_text(&queues->arena, &node->queue.node);
+    copy_text(&queues->arena, &node->queue.discipline);
+    copy_resources(&queues->arena, &node->queue.capacity);
+    copy_resources(&queues->arena, &node->queue.used);
 }
 
-static void keep_turn(struct queues *queues, const struct control_turn *told)
+static void add_entry(struct queues *queues, const struct control_queue_entry *entry)
 {
     struct queues_node *node = &queues->nodes[queues->node_count - 1];
-    struct control_turn *turn = APPEND(queues->turns, queues->turn_count, queues->turn_capacity);
-    *turn = *told;
+    struct control_queue_entry *turn = APPEND(queues->turns, queues->turn_count, queues->turn_capacity);
+    *turn = *entry;
     turn->node = node->queue.node;
-    keep_text(&queues->arena, &turn->job);
-    keep_text(&queues->arena, &turn->behind);
+    copy_text(&queues->arena, &turn->job);
+    copy_text(&queues->arena, &turn->behind);
     node->turn_count++;
 }
 
@@ -45,16 +45,16 @@ static int compare_nodes(const void *a, const void *b)
     return strcmp(left->queue.node, right->queue.node);
 }
 
-bool queues_ask(struct client *client, const struct control_request *request, struct queues *queues)
+bool queues_fetch(struct client *client, const struct control_request *request, struct queues *queues)
 {
     struct control_reply reply;
     queues->arena.ceiling = SIZE_MAX;
     client_send(client, request);
     while (client_next(client, CONTROL_REPLY_END, &reply)) {
         if (reply.kind == CONTROL_REPLY_QUEUE)
-            keep_node(queues, &reply.is.queue);
+            add_node(queues, &reply.is.queue);
         else if (reply.kind == CONTROL_REPLY_TURN && queues->node_count)
-            keep_turn(queues, &reply.is.turn);
+            add_entry(queues, &reply.is.turn);
     }
     if (queues->node_count)
         qsort(queues->nodes, queues->node_count, sizeof *queues->nodes, compare_nodes);
@@ -77,8 +77,8 @@ static bool is_among(const char *name, const char *const *names, size_t count)
     return false;
 }
 
-void queues_ask_beside(const struct client *asked, const char *job, const char *const *nodes,
-                       size_t node_count, struct queues *queues)
+void queues_fetch_extra(const struct client *asked, const char *job, const char *const *nodes,
+                        size_t node_count, struct queues *queues)
 {
     const char *names[CONTROL_NAME_COUNT_MAX];
     struct control_request request = {
@@ -97,7 +97,7 @@ void queues_ask_beside(const struct client *asked, const char *job, const char *
         }
     }
     if (request.name_count)
-        (void)queues_ask(&client, &request, queues);
+        (void)queues_fetch(&client, &request, queues);
     client_close(&client);
 }
 
@@ -108,8 +108,8 @@ const struct queues_node *queues_find_node(const struct queues *queues, const ch
                               : NULL;
 }
 
-const struct control_turn *queues_find_run(const struct queues *queues, const char *name,
-                                           const struct run_id *run)
+const struct control_queue_entry *queues_find_run(const struct queues *queues, const char *name,
+                                                  const struct run_id *run)
 {
     const struct queues_node *node = queues_find_node(queues, name);
     for (size_t i = 0; node && i < node->turn_count; i++)

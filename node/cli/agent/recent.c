@@ -2,19 +2,20 @@
 
 #include <stdlib.h>
 
-// History is asked by due times, and a run ends long after it was due.
+// History is queried by due time, and a run can end long after it was due, so the query starts this much
+// earlier.
 enum { LOOK_BACK_MS = 24 * 3600 * 1000 };
 
-static void keep(struct recent *recent, const struct control_run *told)
+static void add_run(struct recent *recent, const struct control_run *row)
 {
     struct control_run *run = APPEND(recent->runs, recent->count, recent->capacity);
-    *run = *told;
-    run->job = arena_text(&recent->arena, bytes_of_text(told->job));
-    run->node = arena_text(&recent->arena, bytes_of_text(told->node));
+    *run = *row;
+    run->job = arena_text(&recent->arena, bytes_of_text(row->job));
+    run->node = arena_text(&recent->arena, bytes_of_text(row->node));
     run->owner = run->reason = run->trigger_text = run->part_text = "";
 }
 
-bool recent_ask(struct client *client, int64_t since_ms, uint32_t limit, struct recent *recent)
+bool recent_fetch(struct client *client, int64_t since_ms, uint32_t limit, struct recent *recent)
 {
     struct control_reply reply;
     uint32_t count = 0;
@@ -25,9 +26,9 @@ bool recent_ask(struct client *client, int64_t since_ms, uint32_t limit, struct 
     while (client_next(client, CONTROL_REPLY_RUN, &reply)) {
         const struct control_run *run = &reply.is.run;
         if (!run->part_count && MAX_OF(run->started_ms, run->ended_ms) >= since_ms)
-            keep(recent, run);
+            add_run(recent, run);
         if (!run->is_part && ++count == limit && run->due_ms > since_ms)
-            recent->whole_since_ms = run->due_ms;
+            recent->complete_since_ms = run->due_ms;
     }
     return client->end.exit_status == COMMAND_DONE || client->end.exit_status == COMMAND_PARTIAL;
 }

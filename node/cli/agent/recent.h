@@ -1,4 +1,4 @@
-// recent.h - what has run on the fleet lately, for a timeline. Nothing is said on stderr.
+// recent.h - fetches the fleet's recent runs for a timeline. Prints no errors.
 #ifndef NODE_CLI_AGENT_RECENT_H
 #define NODE_CLI_AGENT_RECENT_H
 
@@ -6,19 +6,22 @@
 #include "node/cli/output/timeline.h"
 
 struct recent {
-    struct control_run *runs; // owned, newest first; of their texts job and node are kept
+    struct control_run *runs; // owned; newest first; the only strings kept are job and node
     size_t count, capacity;
     struct arena arena;
     int64_t
-        whole_since_ms; // the limit was reached: of what was due before, runs may be missing. 0: it was not
+        // Runs that were due before this time may be missing because the row limit was reached. 0 if the list
+        // is complete.
+        complete_since_ms;
 };
 
-// Fills a zeroed one with the runs that ended since then; a whole is none. False: not even a part was
-// answered; client->end says why.
-bool recent_ask(struct client *client, int64_t since_ms, uint32_t limit, struct recent *recent);
+// Fills the zeroed `recent` with the runs that ended since `since_ms`. Fan-out runs appear only as their
+// tasks. Returns false if not even a partial result arrived; client->end then holds the reason.
+bool recent_fetch(struct client *client, int64_t since_ms, uint32_t limit, struct recent *recent);
 void recent_deinit(struct recent *recent);
 
-// Adds what has ended and what has not, and finishes the timeline, which borrows from both.
+// Adds the finished runs and the queue entries to the timeline and finishes it. The timeline borrows from
+// `recent` and `queues`.
 void recent_fill(const struct recent *recent, const struct queues *queues, struct timeline *timeline);
 
 #endif

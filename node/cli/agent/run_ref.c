@@ -7,7 +7,7 @@
 #include "node/cli/output/print.h"
 #include "proto/text.h"
 
-// True for hexadecimal digits, at most those of a run's id; lower-case in ret_run.
+// Returns true if `typed` is a valid hexadecimal run id prefix, and copies it to `ret_run` in lower case.
 static bool is_run_id(const char *typed, char ret_run[2 * RUN_ID_SIZE + 1])
 {
     size_t size = strlen(typed);
@@ -28,13 +28,13 @@ int run_ref_resolve(struct client *client, const char *typed, struct run_ref *re
     *ret_ref = (struct run_ref){0};
     bool is_run = is_run_id(typed, ret_ref->run);
     if (!is_job)
-        return job_view_name(typed, ret_ref->job); // says what a name is
+        return job_view_name(typed, ret_ref->job); // prints the invalid-name error
     name_join_job(namespace_name, name, ret_ref->job);
     if (!is_run) {
         ret_ref->run[0] = '\0';
         return COMMAND_DONE;
     }
-    int status = client_tell(client, &(struct control_request){.kind = CONTROL_JOB, .job = ret_ref->job});
+    int status = client_execute(client, &(struct control_request){.kind = CONTROL_JOB, .job = ret_ref->job});
     if (status == COMMAND_DONE)
         ret_ref->run[0] = '\0';
     else if (status == COMMAND_NOT_FOUND)
@@ -63,7 +63,7 @@ int run_ref_find(struct client *client, const struct run_ref *ref, struct contro
     if (status != COMMAND_DONE && status != COMMAND_PARTIAL)
         return status;
     if (count > 1)
-        return print_failure("%zu runs have an id that begins with %s; type more of it", count, ref->run);
+        return print_failure("%zu runs have an id that begins with %s; give more digits", count, ref->run);
     if (count == 0)
         return print_status(COMMAND_NOT_FOUND,
                             "there is no job and no run %s; `katydid jobs` and `katydid runs` list them",

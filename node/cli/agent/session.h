@@ -1,4 +1,5 @@
-// session.h - one command's talk with an agent: connection, verified trust, and the pen where it signs.
+// session.h - a command's session with an agent: the connection, the verified authority log and optionally a
+// signer.
 #ifndef NODE_CLI_AGENT_SESSION_H
 #define NODE_CLI_AGENT_SESSION_H
 
@@ -9,31 +10,34 @@
 struct session {
     struct client client;
     struct trust trust;
-    struct signer signer;       // zero without session_open_signing
-    struct job_view view;       // zero without session_open_job or session_find_job
-    struct directory directory; // zero without nodes_open
-    struct buffer *records;     // owned: signed, and not handed over yet
+    struct signer signer;       // set by session_open_signing(), otherwise zeroed
+    struct job_view view;       // set by session_open_job() or session_find_job(), otherwise zeroed
+    struct directory directory; // set by nodes_open(), otherwise zeroed
+    struct buffer *records;     // owned; signed records that are not yet submitted
     size_t record_count, record_capacity;
-    bool is_printing; // --print-records: they go to stdout, where nothing else may, instead of to the agent
+    // --print-records: write the records (and nothing else) to stdout instead of submitting them
+    bool is_printing;
 };
 
-// Each gives a command_status, said on stderr; session_close is needed after any of them.
+// The open functions return a command_status and print errors to stderr. Call session_close() even after a
+// failure.
 int session_open(const struct command_line *line, struct session *ret_session) WARN_UNUSED;
 int session_open_signing(const struct command_line *line, struct session *ret_session) WARN_UNUSED;
-// With the job that the command's first word names. `action` (crdt/scope.h) is what is going to be signed,
-// for which the signer has to have the right; NULL: nothing is.
+// Opens a session and loads the job named by the command's first argument. If `action` (crdt/scope.h) is not
+// NULL, also loads the signing key and checks that the operator may perform that action.
 int session_open_job(const struct command_line *line, const char *action,
                      struct session *ret_session) WARN_UNUSED;
-void session_close(struct session *session); // safe on a zeroed one
+void session_close(struct session *session); // safe on a zeroed struct
 
-// Asks for the job ("namespace/name") anew. One that is not there is fine: view.row is NULL then.
+// Fetches the job ("namespace/name") into session->view. A missing job is not an error and leaves view.row
+// NULL.
 int session_find_job(struct session *session, const char *job) WARN_UNUSED;
-// The same, to say on stderr why it cannot run, if so.
+// Fetches the job again and prints a notice if a problem prevents it from running.
 void session_notice_problem(struct session *session, const char *job);
 
-// Room for one more signed record; valid until the next call.
+// Returns an empty buffer for the next signed record. The pointer is valid until the next call.
 struct buffer *session_add(struct session *session);
-// Hands over all that was added since the last time, and waits until it is durable.
+// Submits the records added since the last call, and waits until the agent has stored them durably.
 int session_put(struct session *session) WARN_UNUSED;
 
 #endif

@@ -12,9 +12,9 @@
 #include "node/io/clock.h"
 
 enum {
-    BATCH_SIZE_MAX = // of the records in one request; the rest is room for its frame
+    BATCH_SIZE_MAX = // record bytes per request, leaving space for framing
     LIMIT_CONTROL_FRAME_SIZE_MAX - 8 * CONTROL_RECORD_COUNT_MAX - 1024,
-    BATCH_DURABLE_COUNT = 16, // requests until one waits for the disk: the agent keeps the others in memory
+    BATCH_DURABLE_COUNT = 16, // every Nth request waits for the disk; the agent buffers the others in memory
 };
 
 static int load_key(const struct command_line *line, const struct trust *trust, struct keystore_key *ret_key)
@@ -26,7 +26,7 @@ static int load_key(const struct command_line *line, const struct trust *trust, 
     int status;
     if (!chosen && access(path, F_OK))
         status = print_failure(
-            "no operator key in %s: ask for one with `katydid key request NAME`, or give --operator FILE",
+            "no operator key in %s: request one with `katydid key request NAME`, or pass --operator FILE",
             trust->keys);
     else if (command_line_has(line, "dry-run"))
         status = keystore_read(path, &file, ret_key);
@@ -41,9 +41,9 @@ static int check_key(const struct trust *trust, const struct keystore_key *key)
     if (key->role != KEYSTORE_OPERATOR)
         return print_failure("that is a root key; jobs are signed with an operator key");
     if (!hash_equal(&key->fleet.hash, &trust->log.fleet.hash))
-        return print_failure(
-            "the key of %s is of another fleet than this agent; name another with --operator or --keys",
-            key->name);
+        return print_failure("the key of %s belongs to another fleet than this agent; choose another key "
+                             "with --operator or --keys",
+                             key->name);
     return COMMAND_DONE;
 }
 
@@ -52,20 +52,18 @@ static int check_operator(struct signer *signer)
     struct node_id id = node_id_of(&signer->key.key);
     const struct authority_log_operator *operator_ = authority_log_find_operator(&signer->trust->log, &id);
     if (!operator_)
-        return print_failure(
-            "this key is no operator of the fleet yet, as far as this node knows; the holder of "
-            "the root key makes it one with `katydid key grant`");
+        return print_failure("this node does not know this key as an operator yet; the holder of the root "
+                             "key can authorize it with `katydid key grant`");
     if (operator_->is_revoked)
-        return print_failure("the key of operator %s was revoked; it can sign nothing any more",
-                             operator_->name);
+        return print_failure("the key of operator %s was revoked and can no longer sign", operator_->name);
     signer->operator_ = operator_;
     signer->authority_number = authority_log_get_head(&signer->trust->log).number;
     return COMMAND_DONE;
 }
 
-// The agent's hybrid time is the newest stamp it has seen, or its clock. One that lies far ahead is of
-// somebody whose clock was wrong, and is not followed (crdt/stamp.h).
-static int take_time(struct client *client, struct signer *signer)
+// Checks the agent's clock against ours and advances the signer's hybrid logical clock to the agent's. A
+// stamp far in the future comes from a wrong clock and is ignored (crdt/stamp.h).
+static int sync_clock(struct client *client, struct signer *signer)
 {
     struct control_reply reply;
     int64_t own_ms = clock_wall_ms();
@@ -73,7 +71,7 @@ static int take_time(struct client *client, struct signer *signer)
     int64_t ahead_ms = reply.is.status.wall_ms - own_ms;
     if (llabs(ahead_ms) > LIMIT_STAMP_AHEAD_MS)
         return print_failure(
-            "the clock of the agent is %s %s this command's; nothing was signed: set the clock first",
+            "the agent's clock is %s %s this command's; nothing was signed: set the clock first",
             print_duration(llabs(ahead_ms)).text, ahead_ms > 0 ? "ahead of" : "behind");
     stamp_seen(&signer->stamps, reply.is.status.stamp);
     return COMMAND_DONE;
@@ -83,7 +81,7 @@ int sign_open_with(const struct keystore_key *key, const struct trust *trust, st
 {
     int status = check_key(trust, key);
     *ret_signer = (struct signer){.trust = trust, .key = keystore_signer(key), .is_sealed = key->is_sealed};
-    ret_signer->key.key = key->public_key; // of a dry run there is no seed
+    ret_signer->key.key = key->public_key; // a dry run has no seed to derive the key from
     return status == COMMAND_DONE ? check_operator(ret_signer) : status;
 }
 
@@ -97,7 +95,7 @@ int sign_open(const struct command_line *line, struct client *client, const stru
         status = sign_open_with(&key, trust, ret_signer);
     keystore_wipe(&key);
     if (status == COMMAND_DONE)
-        status = take_time(client, ret_signer);
+        status = sync_clock(client, ret_signer);
     if (status != COMMAND_DONE)
         sign_close(ret_signer);
     return status;
@@ -113,21 +111,21 @@ int sign_check(const struct signer *signer, const char *action, const char *name
     const struct authority_log_grant *grant = &signer->operator_->grants[signer->operator_->grant_count - 1];
     const char *name = signer->operator_->name;
     if (grant->not_after_ms && grant->not_after_ms < clock_wall_ms())
-        return print_failure(
-            "the term of operator %s has ended; the holder of the root key can renew it with "
-            "`katydid key grant %s --expires TIME`",
-            name, name);
+        return print_failure("the grant of operator %s has expired; the holder of the root key can renew it "
+                             "with `katydid key grant %s --expires TIME`",
+                             name, name);
     if (permission_term_is_postdated(grant->granted_ms, grant->not_after_ms, clock_wall_ms()))
         return print_failure(
-            "the term of operator %s was granted under a clock far ahead of this one; if this "
-            "one is right, the holder of the root key types `katydid key grant %s --expires TIME`",
+            "the grant of operator %s is dated far in the future; if this machine's clock is right, the "
+            "holder of the root key must run `katydid key grant %s --expires TIME`",
             name, name);
     if (!scope_has_action(&grant->scope, action))
-        return print_failure("operator %s may not do that: its scope has no action `%s`", name, action);
+        return print_failure("operator %s may not do that: its scope does not include the action `%s`", name,
+                             action);
     if (namespace_name && !scope_has_namespace(&grant->scope, namespace_name))
-        return print_failure("operator %s may not touch namespace %s", name, namespace_name);
+        return print_failure("operator %s has no permission for namespace %s", name, namespace_name);
     if (user && !scope_has_user(&grant->scope, user))
-        return print_failure("operator %s may not let jobs run as user %s", name, user);
+        return print_failure("operator %s may not run jobs as user %s", name, user);
     return COMMAND_DONE;
 }
 
@@ -175,12 +173,12 @@ static int put_batch(struct client *client, const struct bytes *records, size_t 
     }
     int end = client_end(client);
     if (status == COMMAND_DONE && end == COMMAND_DONE && answered != count)
-        return print_failure("the agent did not answer for every record; `katydid jobs` shows what it has");
+        return print_failure("the agent did not confirm every record; check the result with `katydid jobs`");
     return status != COMMAND_DONE ? status : end;
 }
 
-// As many as go into one request.
-static size_t take_batch(const struct bytes *records, size_t count)
+// Returns how many of the records fit into one request.
+static size_t batch_length(const struct bytes *records, size_t count)
 {
     size_t taken = 0, size = 0;
     while (taken < count && taken < CONTROL_RECORD_COUNT_MAX &&
@@ -193,9 +191,10 @@ int sign_put(struct client *client, const struct bytes *records, size_t count)
 {
     int status = COMMAND_DONE;
     for (size_t at = 0, batch = 1; at < count && status == COMMAND_DONE; batch++) {
-        size_t end = at + take_batch(records + at, count - at);
+        size_t end = at + batch_length(records + at, count - at);
         status = put_batch(client, records + at, end - at, end < count && batch % BATCH_DURABLE_COUNT);
-        // Another process answered than before, which may lack what was not durable yet.
+        // After a reconnect, start again from the first record, because the restarted agent may have lost
+        // batches that were not yet durable.
         at = at && client->reconnect_count ? 0 : end;
     }
     return status;
@@ -205,9 +204,9 @@ void sign_print(const struct bytes *records, size_t count)
 {
     json_t *list = json_array();
     for (size_t i = 0; i < count; i++) {
-        size_t room = sodium_base64_ENCODED_LEN(records[i].size, sodium_base64_VARIANT_ORIGINAL);
-        AUTO_FREE char *text = base_alloc(room, 1);
-        sodium_bin2base64(text, room, records[i].data, records[i].size, sodium_base64_VARIANT_ORIGINAL);
+        size_t size = sodium_base64_ENCODED_LEN(records[i].size, sodium_base64_VARIANT_ORIGINAL);
+        AUTO_FREE char *text = base_alloc(size, 1);
+        sodium_bin2base64(text, size, records[i].data, records[i].size, sodium_base64_VARIANT_ORIGINAL);
         json_array_append_new(list, json_string(text));
     }
     document_print(json_pack("{s:o}", "records", list));

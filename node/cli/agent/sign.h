@@ -1,8 +1,8 @@
-// sign.h - the person's pen: signs records here and hands the bytes to the agent, which signs nothing.
+// sign.h - signs records with the operator's key and submits them to the agent, which never holds that key.
 //
-// The key is --operator FILE, else operator.key of the key directory. Stamps are above everything the
-// agent has seen and at or after this machine's clock; when the two are more than a minute apart nothing
-// is signed, because a stamp decides which of two changes wins.
+// The key is --operator FILE, or else operator.key in the key directory. Each new stamp is later than all
+// stamps that the agent has seen, and not earlier than this machine's clock. Nothing is signed if this clock
+// and the agent's differ by more than a minute, because stamps decide which of two conflicting changes wins.
 #ifndef NODE_CLI_AGENT_SIGN_H
 #define NODE_CLI_AGENT_SIGN_H
 
@@ -20,21 +20,25 @@ struct signer {
     bool is_sealed;
 };
 
-// A command_status, said on stderr. With --dry-run no passphrase is asked for, and nothing may be signed.
+// Loads the operator key and checks it against the authority log. Returns a command_status and prints errors
+// to stderr. With --dry-run, no passphrase is requested and the signer must not be used to sign.
 int sign_open(const struct command_line *line, struct client *client, const struct trust *trust,
               struct signer *ret_signer) WARN_UNUSED;
-// Without an agent, so for nothing that has a stamp. sign_close is needed either way.
+// Creates a signer from `key` without an agent, so it must not sign records that carry a stamp. Call
+// sign_close() even after a failure.
 int sign_open_with(const struct keystore_key *key, const struct trust *trust,
                    struct signer *ret_signer) WARN_UNUSED;
 void sign_close(struct signer *signer);
 
-// Whether this operator may do that at all; says what is missing. user NULL: none concerned.
+// Checks that the operator's grant allows the action, and prints which permission is missing. A NULL
+// namespace or user is not checked.
 int sign_check(const struct signer *signer, const char *action, const char *namespace_name,
                const char *user) WARN_UNUSED;
 
 uint64_t sign_stamp(struct signer *signer);
 
-// Each fills in the authority number, signs, and appends the envelope. Stamp and names are the caller's.
+// Each function fills in the authority number, signs the record and appends the envelope to `out`. The caller
+// sets the stamp and the names.
 struct record_id sign_definition(const struct signer *signer, struct definition *definition,
                                  struct buffer *out);
 struct record_id sign_pause(const struct signer *signer, struct pause *pause, struct buffer *out);
@@ -42,12 +46,13 @@ struct record_id sign_removal(const struct signer *signer, struct removal *remov
 struct record_id sign_order(const struct signer *signer, struct order *order, struct buffer *out);
 struct record_id sign_event(const struct signer *signer, struct event_record *event, struct buffer *out);
 
-// Many at once: each draft is a body whose authority number is the signer's.
+// Signs many records at once. Each draft's body must already contain the signer's authority number.
 void sign_all(const struct signer *signer, struct envelope_draft *drafts, size_t count);
 
-// Hands the records over and waits until they are durable. Refusals are said on stderr, one line each.
+// Submits the records to the agent and waits until they are durable. Prints one line to stderr for each
+// rejected record.
 int sign_put(struct client *client, const struct bytes *records, size_t count) WARN_UNUSED;
-// Instead of that: {"records":[BASE64,...]} on stdout, as POST /v1/records takes them.
+// Prints the records to stdout as {"records":[BASE64,...]}, the request body of POST /v1/records.
 void sign_print(const struct bytes *records, size_t count);
 
 #endif

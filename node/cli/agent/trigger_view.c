@@ -41,9 +41,9 @@ static void explain_event(const struct definition_trigger *trigger, struct phras
     static const char *const FROM[] = {"an operator", "a node", "an operator or a node"};
     phrase_add(phrase, "when %s", FROM[trigger->from]);
     explain_nodes(phrase, trigger);
-    phrase_add(phrase, " tells of the event %s", name_short_job(trigger->name));
-    add_duration(phrase, ", once none came for ", trigger->quiet_ms);
-    add_duration(phrase, ", at most once in ", trigger->throttle_ms);
+    phrase_add(phrase, " emits the event %s", name_short_job(trigger->name));
+    add_duration(phrase, ", after a quiet period of ", trigger->quiet_ms);
+    add_duration(phrase, ", at most once every ", trigger->throttle_ms);
 }
 
 static void explain_after(const struct definition_trigger *trigger, struct phrase *phrase)
@@ -51,10 +51,10 @@ static void explain_after(const struct definition_trigger *trigger, struct phras
     static const char *const OUTCOMES[] = {" ok", " not ok", ""};
     phrase_add(phrase, trigger->all ? "when " : trigger->job_count > 1 ? "each time one of " : "each time ");
     for (size_t i = 0; i < trigger->job_count; i++)
-        phrase_add(phrase, "%s%s", phrase_joint(i, trigger->job_count), name_short_job(trigger->jobs[i]));
+        phrase_add(phrase, "%s%s", phrase_separator(i, trigger->job_count), name_short_job(trigger->jobs[i]));
     phrase_add(phrase, "%s ended%s", trigger->all ? " have all" : " has", OUTCOMES[trigger->outcome]);
     if (trigger->all)
-        phrase_add(phrase, trigger->latest ? ", whatever their due times" : " for the same due time");
+        phrase_add(phrase, trigger->latest ? ", regardless of their due times" : " for the same due time");
 }
 
 static void explain_member(const struct definition_trigger *trigger, struct phrase *phrase)
@@ -66,7 +66,7 @@ static void explain_member(const struct definition_trigger *trigger, struct phra
     add_bits(phrase, trigger->changes, CHANGES, COUNT_OF(CHANGES));
 }
 
-static void explain_news(const struct definition_trigger *trigger, struct phrase *phrase)
+static void explain_alert(const struct definition_trigger *trigger, struct phrase *phrase)
 {
     if (trigger->changes & DEFINITION_OF_JOBS) {
         phrase_add(phrase, "jobs");
@@ -75,7 +75,7 @@ static void explain_news(const struct definition_trigger *trigger, struct phrase
         phrase_add(phrase, " that fail, miss or are blocked");
     }
     if (trigger->changes & DEFINITION_OF_MACHINES) {
-        phrase_add(phrase, "%smachines away", trigger->changes & DEFINITION_OF_JOBS ? "; " : "");
+        phrase_add(phrase, "%snodes offline", trigger->changes & DEFINITION_OF_JOBS ? "; " : "");
         add_duration(phrase, " for ", trigger->delay_ms);
     }
 }
@@ -88,8 +88,8 @@ static void explain_file(const struct definition_trigger *trigger, struct phrase
     else
         phrase_add(phrase, "when %s, or a file in it, is ", trigger->path);
     add_bits(phrase, trigger->changes, CHANGES, COUNT_OF(CHANGES));
-    add_duration(phrase, ", once nothing more happened for ", trigger->quiet_ms);
-    add_duration(phrase, ", at most once in ", trigger->throttle_ms);
+    add_duration(phrase, ", after a quiet period of ", trigger->quiet_ms);
+    add_duration(phrase, ", at most once every ", trigger->throttle_ms);
 }
 
 static void explain_calendar(const struct definition *definition, size_t index, const struct zone *zone,
@@ -100,7 +100,7 @@ static void explain_calendar(const struct definition *definition, size_t index, 
     struct due *due;
     if (trigger->kind == DEFINITION_EVERY && trigger->from_end) {
         phrase_add_duration(phrase, trigger->period_ms);
-        phrase_add(phrase, " after the end of the run before");
+        phrase_add(phrase, " after the end of the previous run");
     } else if (due_open(definition, index, zone, &due, &error) == 0) {
         trigger_explain(due_trigger(due), definition->zone, phrase->text);
         due_free(due);
@@ -134,7 +134,7 @@ void trigger_view_explain(const struct definition *definition, size_t index, con
         explain_member(trigger, &phrase);
         return;
     case DEFINITION_NEWS:
-        explain_news(trigger, &phrase);
+        explain_alert(trigger, &phrase);
         return;
     case DEFINITION_FILE:
         explain_file(trigger, &phrase);
@@ -183,7 +183,7 @@ void trigger_view_modifiers(const struct definition *definition, char *out)
     if (definition->jitter_ms) {
         phrase_add(&phrase, "%sstarts up to ", phrase.size ? "; " : "");
         phrase_add_duration(&phrase, definition->jitter_ms);
-        phrase_add(&phrase, " later than due, always by the same");
+        phrase_add(&phrase, " late, always by the same amount");
     }
     for (size_t i = 0; i < definition->blackout_count; i++)
         add_blackout(&phrase, definition, &definition->blackouts[i]);

@@ -6,10 +6,12 @@
 #include "node/core/calendar/text/explain.h"
 #include "proto/definition.h"
 
-// What it means. `out` holds EXPLAIN_TEXT_SIZE. `zone` is the definition's.
+// Describes the trigger with the given index. `out` must hold EXPLAIN_TEXT_SIZE bytes, and `zone` is the
+// job's time zone.
 void trigger_view_explain(const struct definition *definition, size_t trigger, const struct zone *zone,
                           char *out);
-// Bounds, jitter, blackouts: "only the first 12 due times; up to 30s later". "" where there is none.
+// Describes the job's time bounds, jitter and blackouts, like "only the first 12 due times". Writes "" if the
+// job has none.
 void trigger_view_modifiers(const struct definition *definition, char *out);
 
 #endif

@@ -14,10 +14,10 @@
 
 static int read_pin_in(const char *path, struct pin *ret_pin)
 {
-    int folder = open(path, O_PATH | O_DIRECTORY | O_CLOEXEC);
-    int error = folder < 0 ? -errno : pin_load(folder, ret_pin);
-    if (folder >= 0)
-        close(folder);
+    int dir_fd = open(path, O_PATH | O_DIRECTORY | O_CLOEXEC);
+    int error = dir_fd < 0 ? -errno : pin_load(dir_fd, ret_pin);
+    if (dir_fd >= 0)
+        close(dir_fd);
     return error;
 }
 
@@ -25,15 +25,16 @@ int trust_read_pin(const char *directory, struct pin *ret_pin)
 {
     AUTO_FREE char *path = keystore_path(directory, "runner");
     int error = read_pin_in(path, ret_pin);
-    return error == -EACCES && read_pin_in(directory, ret_pin) == 0 ? 0 : error; // the copy for guests
+    // Users who cannot read runner/ use the copy of the pin file in DIR.
+    return error == -EACCES && read_pin_in(directory, ret_pin) == 0 ? 0 : error;
 }
 
 int trust_load_pin(const char *directory, struct pin *ret_pin)
 {
     int error = trust_read_pin(directory, ret_pin);
     if (error)
-        return print_failure("%s/runner/pin: %s; without it nothing the agent says can be checked", directory,
-                             strerror(-error));
+        return print_failure("%s/runner/pin: %s; the agent's responses cannot be verified without this file",
+                             directory, strerror(-error));
     return COMMAND_DONE;
 }
 
@@ -49,13 +50,13 @@ static int add_record(struct trust *trust, const struct pin *pin, struct bytes r
         outcome = authority_log_init(&trust->log, record, &pin->fleet);
         if (outcome)
             return print_failure(
-                "the agent shows another fleet than DIR/runner/pin names (%s); do not trust it",
+                "the agent belongs to another fleet than the one in DIR/runner/pin (%s); do not trust it",
                 authority_log_outcome_text(outcome));
     } else if (envelope.kind == ENVELOPE_AUTHORITY && trust->log.genesis_envelope.size) {
         outcome = authority_log_add(&trust->log, record, &needed);
         if (outcome && outcome != AUTHORITY_LOG_KNOWN && outcome != AUTHORITY_LOG_FORK)
             return print_failure(
-                "the agent shows an authority log that the root did not sign (%s); do not trust it",
+                "the agent sent an authority log that the root key did not sign (%s); do not trust it",
                 authority_log_outcome_text(outcome));
     }
     return COMMAND_DONE;
@@ -71,11 +72,12 @@ static int fetch_log(struct client *client, const struct pin *pin, struct trust 
             status = add_record(trust, pin, reply.is.record);
     int end = client_end(client);
     if (status == COMMAND_DONE && end == COMMAND_DONE && !trust->log.genesis_envelope.size)
-        return print_failure("the agent does not show its genesis record; do not trust it");
+        return print_failure("the agent did not send its genesis record; do not trust it");
     return status != COMMAND_DONE ? status : end;
 }
 
-// The log must contain what was seen before; what is newer is remembered.
+// Rollback protection: checks that the log contains the newest entry seen before, and then saves the new
+// head.
 static int compare_seen(const struct trust *trust)
 {
     struct keystore_seen seen;
@@ -84,11 +86,11 @@ static int compare_seen(const struct trust *trust)
     RETURN_IF_ERROR(keystore_load_seen(trust->keys, &seen));
     bool is_new = hash_is_zero(&seen.fleet.hash);
     if (!is_new && !hash_equal(&seen.fleet.hash, &trust->log.fleet.hash))
-        return print_failure("the keys in %s are of another fleet; name the right ones with --keys",
+        return print_failure("the keys in %s belong to another fleet; choose the right ones with --keys",
                              trust->keys);
     if (!is_new && !authority_log_has(&trust->log, seen.number, &seen.id))
-        return print_failure("the agent shows an older or another authority log than entry %llu seen before; "
-                             "do not trust it, or remove %s/seen",
+        return print_failure("the agent's authority log lacks entry %llu, which was seen before; do not "
+                             "trust it, or remove %s/seen",
                              (unsigned long long)seen.number, trust->keys);
     struct authority_log_head head = authority_log_get_head(&trust->log);
     if (!is_new && head.number <= seen.number)
@@ -107,7 +109,7 @@ int trust_open(const struct command_line *line, struct client *client, struct tr
     ret_trust->proven = proven_open(ret_trust->keys);
     RETURN_IF_ERROR(fetch_log(client, &pin, ret_trust));
     if (ret_trust->log.has_fork)
-        print_notice("the root key signed two different entries with one number: find out who has it");
+        print_notice("the root key signed two different entries with the same number: it may be compromised");
     return compare_seen(ret_trust);
 }
 
@@ -119,10 +121,10 @@ void trust_close(struct trust *trust)
     *trust = (struct trust){0};
 }
 
-struct verified { // a record whose signature holds
+struct verified { // a record with a valid signature
     struct envelope envelope;
     struct record_id id;
-    const char *job; // that the agent shows it for
+    const char *job; // the job for which the agent returned the record
 };
 
 static int verify_once(const struct trust *trust, const struct envelope *envelope,
@@ -137,38 +139,39 @@ static int verify_once(const struct trust *trust, const struct envelope *envelop
     return outcome;
 }
 
-// Kind, signer and signature of one record about `job`.
+// Checks the kind, signer and signature of a record that the agent returned for `job`.
 static int verify(const struct trust *trust, const char *job, struct bytes bytes, enum envelope_kind kind,
                   struct verified *ret)
 {
     ret->job = job;
     int outcome = envelope_parse(bytes, &ret->envelope);
     if (!outcome && ret->envelope.kind != kind)
-        return print_failure("the agent shows another kind of record for %s; do not trust it", job);
+        return print_failure("the agent returned the wrong kind of record for %s; do not trust it", job);
     const struct public_key *key =
         outcome ? NULL : authority_log_find_key(&trust->log, &ret->envelope.signer);
     if (!outcome && !key)
         return print_failure(
-            "what the agent shows for %s is signed by no operator of this fleet; do not trust it", job);
+            "the agent's record for %s is not signed by an operator of this fleet; do not trust it", job);
     if (!outcome)
         outcome = verify_once(trust, &ret->envelope, key, &ret->id);
     if (outcome)
-        return print_failure("what the agent shows for %s is not what was signed (%s); do not trust it", job,
-                             envelope_outcome_text(outcome));
+        return print_failure("the agent's record for %s fails signature verification (%s); do not trust it",
+                             job, envelope_outcome_text(outcome));
     return COMMAND_DONE;
 }
 
-// It is about the job that it was shown for, and was its signer's to sign.
-static int judge(const struct trust *trust, const struct verified *record, const char *name,
-                 const struct permission_request *request, enum permission *ret_permission)
+// Checks that the record is about the requested job and that its signer had permission to sign it.
+static int check_permission(const struct trust *trust, const struct verified *record, const char *name,
+                            const struct permission_request *request, enum permission *ret_permission)
 {
     char signed_job[NAME_JOB_ROOM];
     name_join_job(request->namespace_name, name, signed_job);
     if (strcmp(record->job, signed_job) != 0)
-        return print_failure("the agent shows %s for %s; do not trust it", signed_job, record->job);
-    *ret_permission = permission_judge_at(&trust->log, &record->envelope.signer, request, clock_wall_ms());
+        return print_failure("the agent returned job %s instead of %s; do not trust it", signed_job,
+                             record->job);
+    *ret_permission = permission_check_at(&trust->log, &record->envelope.signer, request, clock_wall_ms());
     if (!permission_is_accepted(*ret_permission))
-        return print_failure("what the agent shows for %s was not the signer's to sign (%s); do not trust it",
+        return print_failure("the agent's record for %s was signed without permission (%s); do not trust it",
                              record->job, permission_text(*ret_permission));
     return COMMAND_DONE;
 }
@@ -200,7 +203,7 @@ int trust_open_definition(const struct trust *trust, const char *job, struct byt
         .stamp = definition->stamp,
         .authority_number = definition->authority_number,
     };
-    int status = judge(trust, &record, definition->name, &request, &ret->permission);
+    int status = check_permission(trust, &record, definition->name, &request, &ret->permission);
     ret->signer = signer_name(trust, &record.envelope.signer);
     ret->signer_id = record.envelope.signer;
     if (status != COMMAND_DONE)
@@ -233,7 +236,7 @@ int trust_open_pause(const struct trust *trust, const char *job, struct bytes en
         .stamp = ret->pause.stamp,
         .authority_number = ret->pause.authority_number,
     };
-    int status = judge(trust, &record, ret->pause.name, &request, &permission);
+    int status = check_permission(trust, &record, ret->pause.name, &request, &permission);
     ret->signer = signer_name(trust, &record.envelope.signer);
     if (status != COMMAND_DONE)
         trust_close_pause(ret);

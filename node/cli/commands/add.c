@@ -1,4 +1,5 @@
-// `add`: the options become the same tree a job file would, so both know the same keys and errors.
+// the `add` command. Converts the options to the tree that a job file would produce, so both share the same
+// keys and errors.
 #include <string.h>
 
 #include "crdt/scope.h"
@@ -21,14 +22,14 @@ enum {
     NEXT_COUNT = 3,
 };
 
-// Everything that can be checked without the fleet.
+// Builds `job` from the command line and runs every check that does not need the fleet.
 static int read_job(const struct command_line *line, const char *zone, struct arena *arena,
                     struct job_schema_job *job)
 {
     struct job_schema_context context = {
         .zone = zone,
         .user = place_user(),
-        .user_hint = "as root, say with whose rights the job runs: --user NAME, or --user root",
+        .user_hint = "when running as root, specify the job's user: --user NAME, or --user root",
         .now_ms = clock_wall_ms(),
     };
     struct job_file_error error;
@@ -40,11 +41,11 @@ static int read_job(const struct command_line *line, const char *zone, struct ar
         return COMMAND_USAGE;
     RETURN_IF_ERROR(add_options_read(line, NULL, arena, map));
     if (!job_schema_read(map, &context, arena, job, &error))
-        return add_options_refuse(&error);
+        return add_options_print_error(&error);
     return COMMAND_DONE;
 }
 
-// The word in `text` that smells of a secret; NULL when there is none.
+// Returns a word such as "password" that suggests `text` contains a secret, or NULL if there is none.
 static const char *find_secret_word(const char *text)
 {
     static const char *const WORDS[] = {"password", "passwd", "secret", "token", "api_key", "apikey"};
@@ -63,32 +64,32 @@ static void warn_secrets(const struct definition *definition)
     for (size_t i = 0; i < definition->argument_count && !word; i++)
         word = find_secret_word(definition->argv[i]);
     if (word)
-        print_notice("`%s` in it: every member of the fleet can read a definition, so keep secrets in a file "
-                     "on the node",
+        print_notice("`%s` looks like a secret, and every node can read job definitions; keep secrets in a "
+                     "file on the node",
                      word);
 }
 
 static int check_future(const struct preview *preview, const struct definition *definition)
 {
-    char room[PREVIEW_WHY_ROOM];
-    const char *why = preview_why_never(preview, definition, clock_wall_ms(), room);
+    char buffer[PREVIEW_WHY_ROOM];
+    const char *why = preview_why_never(preview, definition, clock_wall_ms(), buffer);
     char text[ADD_OPTIONS_TEXT_ROOM];
     if (!why)
         return COMMAND_DONE;
-    add_options_name(why, text);
+    add_options_reword(why, text);
     return print_failure("never due: %s; nothing was added", text);
 }
 
 static void print_next(const struct preview *preview, const char *title)
 {
-    bool is_carried_out = false;
+    bool will_run = false;
     int64_t now_ms = clock_wall_ms(), due_ms = now_ms;
     int count = 0;
     for (; count < NEXT_COUNT && preview_next(preview, due_ms, &due_ms); count++) {
         preview_print(preview, count ? "    " : title, due_ms, now_ms);
-        is_carried_out |= !preview_blackout_end_ms(preview, due_ms);
+        will_run |= !preview_blackout_end_ms(preview, due_ms);
     }
-    if (count && !is_carried_out)
+    if (count && !will_run)
         print_line("      %s", preview_outside(preview, preview->zone.zone, due_ms).text);
 }
 
@@ -117,7 +118,7 @@ static void print_added(const struct command_line *line, const struct job_schema
     job_spread_explain(&definition->parts, parts);
     print_line("added %s, to run as %s", name, definition->user);
     if (job->needs_zone && !job->has_zone)
-        print_line("zone  %s, the one of this machine; --zone says otherwise", definition->zone);
+        print_line("zone  %s (this machine's; use --zone to change it)", definition->zone);
     if (parts[0])
         print_line("runs  %s", parts);
     print_next(preview, is_once(definition) ? "once" : "next");
@@ -129,7 +130,7 @@ static int put_job(const struct command_line *line, struct session *session, str
                    const struct preview *preview)
 {
     const char *name = name_short_job(session->view.job);
-    job_change_begin(&job->definition, session->view.dead_life + 1, sign_stamp(&session->signer));
+    job_change_set_first(&job->definition, session->view.dead_life + 1, sign_stamp(&session->signer));
     struct record_id id = sign_definition(&session->signer, &job->definition, session_add(session));
     RETURN_IF_ERROR(session_put(session));
     if (command_line_has(line, "json"))
@@ -141,15 +142,16 @@ static int put_job(const struct command_line *line, struct session *session, str
     return COMMAND_DONE;
 }
 
-// A job that cannot run is taken all the same: its node or its script may come later. But it is said.
-static void tell_prospects(const struct command_line *line, struct session *session,
+// Warns if the new job cannot run yet. This is not an error, because its node or script may be installed
+// later.
+static void warn_preflight(const struct command_line *line, struct session *session,
                            const struct definition *definition, const char *name)
 {
     CLEANUP(prospect_deinit) struct prospect prospect = {0};
-    size_t node_count = prospect_tell(&prospect, session, definition);
-    prospect_tell_others(&prospect, session, definition);
+    size_t node_count = prospect_check_local(&prospect, session, definition);
+    prospect_check_remote(&prospect, session, definition);
     if (node_count > 1 && definition->spread == DEFINITION_SPREAD_ONE && !command_line_has(line, "json"))
-        print_line("note  if the network splits, each side runs it; not so with --node");
+        print_line("note  in a network partition each side runs it; --node prevents that");
     session_notice_problem(session, name);
 }
 
@@ -165,12 +167,12 @@ static int add_to_fleet(const struct command_line *line, struct job_schema_job *
     RETURN_IF_ERROR(session_find_job(&session, name));
     if (session.view.row)
         return print_failure(
-            "job %s exists already; change it with `katydid set %s`, `katydid edit` or `katydid apply`",
+            "job %s already exists; change it with `katydid set %s`, `katydid edit` or `katydid apply`",
             name_short_job(name), name_short_job(name));
     RETURN_IF_ERROR(cycle_check(&session, definition));
     RETURN_IF_ERROR(demand_check(&session, definition));
     RETURN_IF_ERROR(put_job(line, &session, job, preview));
-    tell_prospects(line, &session, definition, name);
+    warn_preflight(line, &session, definition, name);
     return COMMAND_DONE;
 }
 

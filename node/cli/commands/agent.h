@@ -1,11 +1,11 @@
-// agent.h - what `restart` needs of `agent`.
+// agent.h - option validation of the `agent` command, shared with `restart`.
 #ifndef NODE_CLI_COMMANDS_AGENT_H
 #define NODE_CLI_COMMANDS_AGENT_H
 
 #include "node/cli/command_line.h"
 #include "proto/base.h"
 
-// Would an agent take these options? A command_status, said on stderr.
+// Checks that an agent would accept these options. Prints errors to stderr and returns a command_status.
 int agent_check_options(const struct command_line *line) WARN_UNUSED;
 
 #endif

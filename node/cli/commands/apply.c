@@ -1,4 +1,5 @@
-// `apply`: makes the table match job files. Everything is read and checked before anything is signed.
+// the `apply` command: makes the job table match a set of job files. All files are read and checked before
+// anything is signed.
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -30,31 +31,31 @@ enum step_kind {
 
 static const char *const STEP_WORDS[] = {"added", "changed", "unchanged", "pruned"};
 
-struct step { // one job and what is to be done to it
+struct step { // the planned change to one job
     enum step_kind kind;
     char job[NAME_JOB_ROOM];
-    struct job_schema_job *wanted; // NULL: pruned
-    struct buffer before, after;   // owned: YAML; changed: what is shown of it
-    struct buffer record;          // owned: the body, then its signed envelope; empty when unchanged
+    struct job_schema_job *wanted; // job from the files, or NULL if it is pruned
+    struct buffer before, after;   // owned: old and new YAML, for the diff of a changed job
+    struct buffer record;          // owned: record body, later its signed envelope; empty if unchanged
 };
 
-struct work { // of a job that is added
+struct work { // hash of an added job's command and schedule, used to detect renames
     struct hash hash;
     const char *job;
 };
 
 struct plan {
     struct job_set set;
-    const char *replaces; // --replaces; NULL: whatever is there
+    const char *replaces; // value of --replaces, or NULL to replace any version
     struct session session;
-    struct step *steps; // owned: one for each job of the set, in its order; then what is pruned
+    struct step *steps; // owned: one step per job in `set`, in order, then the pruned jobs
     size_t count, capacity;
     size_t totals[COUNT_OF(STEP_WORDS)];
-    struct work *works; // owned, by hash; NULL until the table shows a job that is not in the files
+    struct work *works; // owned, sorted by hash; NULL until a job is found that is not in the files
     size_t work_count;
 };
 
-static void forget(struct plan *plan)
+static void plan_deinit(struct plan *plan)
 {
     for (size_t i = 0; i < plan->count; i++) {
         buffer_deinit(&plan->steps[i].before);
@@ -76,7 +77,7 @@ static struct step *add_step(struct plan *plan, enum step_kind kind, const char 
     return step;
 }
 
-// ---- what is there against what is wanted ----
+// ---- planning ----
 
 static void draft_step(struct session *session, struct step *step, const struct job_view *view)
 {
@@ -87,29 +88,29 @@ static void draft_step(struct session *session, struct step *step, const struct 
     if (view->row) {
         job_yaml_print(&view->signed_.definition, name, &step->before);
         job_view_base(&session->trust, view, &base);
-        job_change_follow(definition, &base, stamp);
+        job_change_set_next(definition, &base, stamp);
         job_yaml_print(definition, name, &step->after);
     } else {
-        job_change_begin(definition, view->dead_life + 1, stamp);
+        job_change_set_first(definition, view->dead_life + 1, stamp);
     }
     definition->authority_number = session->signer.authority_number;
     definition_encode(definition, &step->record);
-    definition->settle_count = 0; // they lie in `base`
+    definition->settle_count = 0; // the array points into `base`, which goes out of scope
 }
 
-static int check_settled(const struct plan *plan, const struct job_view *view)
+static int check_conflicts(const struct plan *plan, const struct job_view *view)
 {
     struct job_change_base base;
     job_view_base(&plan->session.trust, view, &base);
     for (size_t i = 0; i < base.settle_count; i++)
         if (!name_is_listed(print_hex(&base.settles[i], HASH_SIZE).text, plan->replaces))
-            return print_failure("%s has another version, made at the same time, which signing would do away "
-                                 "with; nothing was signed: look at it anew",
+            return print_failure("%s has a conflicting version that this change would discard; nothing was "
+                                 "signed: reload the job",
                                  name_short_job(view->job));
     return COMMAND_DONE;
 }
 
-// So that what is signed follows what its author saw.
+// Enforces --replaces: fails unless the job's current version is the one that the user started editing from.
 static int check_replaced(const struct plan *plan, const struct job_view *view)
 {
     const char *name = name_short_job(view->job);
@@ -117,15 +118,15 @@ static int check_replaced(const struct plan *plan, const struct job_view *view)
         return COMMAND_DONE;
     if (view->row &&
         strncmp(plan->replaces, print_hex(&view->signed_.id, HASH_SIZE).text, 2 * HASH_SIZE) == 0)
-        return check_settled(plan, view);
+        return check_conflicts(plan, view);
     if (!view->row)
-        return print_failure("there is no job %s to replace: it was deleted meanwhile, or has another name "
-                             "in the text; nothing was signed",
-                             name);
+        return print_failure(
+            "there is no job %s to replace: it was deleted, or the text renames it; nothing was signed",
+            name);
     if (strcmp(plan->replaces, "none") == 0)
-        return print_failure("there is a job %s already; nothing was signed: choose another name", name);
+        return print_failure("job %s already exists; nothing was signed: choose another name", name);
     return print_failure(
-        "%s is not what the text began with: %s has signed version %llu; nothing was signed: look at it anew",
+        "%s changed while you were editing: %s has signed version %llu; nothing was signed: reload the job",
         name, view->signed_.signer, (unsigned long long)view->signed_.definition.version);
 }
 
@@ -137,8 +138,8 @@ static int plan_job(void *context, const struct job_view *view)
     const struct definition *base = view->row ? &view->signed_.definition : NULL;
     job_change_keep_anchors(job, base);
     RETURN_IF_ERROR(check_replaced(plan, view));
-    // What does not run any more because of its signer is signed anew; so is what somebody who has looked at
-    // it prefers to its conflicts.
+    // An identical job is still signed again if its signer is no longer authorized, or if --replaces was
+    // given to resolve its conflicts.
     bool is_same = base && !(plan->replaces && view->row->conflict_count) &&
                    view->signed_.permission == PERMISSION_GRANTED &&
                    job_change_is_signed(definition, base, view->signed_.body);
@@ -176,7 +177,7 @@ static void draft_removal(struct session *session, struct step *step, const stru
     removal_encode(&removal, &step->record);
 }
 
-// A job of the files' namespaces that no file has.
+// Plans the deletion of a job if it is in one of the files' namespaces but no file defines it.
 static int plan_removal(void *context, const struct job_view *view)
 {
     struct plan *plan = context;
@@ -189,8 +190,8 @@ static int plan_removal(void *context, const struct job_view *view)
     return COMMAND_DONE;
 }
 
-// What a job does and when, whatever it is called.
-static struct hash work_of(const struct definition *definition)
+// Returns a hash of a job's command, user, node and triggers, ignoring its name.
+static struct hash hash_work(const struct definition *definition)
 {
     struct definition_trigger triggers[LIMIT_TRIGGER_COUNT_MAX] = {0};
     struct definition work = {.triggers = triggers,
@@ -219,12 +220,13 @@ static void list_works(struct plan *plan)
     for (size_t i = 0; i < plan->count; i++)
         if (plan->steps[i].kind == STEP_ADDED)
             plan->works[plan->work_count++] =
-                (struct work){work_of(&plan->steps[i].wanted->definition), plan->steps[i].job};
-    qsort(plan->works, plan->work_count, sizeof *plan->works, compare_work); // the hash is first
+                (struct work){hash_work(&plan->steps[i].wanted->definition), plan->steps[i].job};
+    qsort(plan->works, plan->work_count, sizeof *plan->works, compare_work); // the hash is the first field
 }
 
-// Whoever gives a job another name in its file has two jobs then.
-static int notice_renamed(void *context, const struct job_view *view)
+// Warns if an existing job is missing from the files and matches an added job. Renaming a job in its file
+// leaves both the old and the new job running.
+static int warn_renamed(void *context, const struct job_view *view)
 {
     struct plan *plan = context;
     const struct definition *old = &view->signed_.definition;
@@ -232,20 +234,20 @@ static int notice_renamed(void *context, const struct job_view *view)
         return COMMAND_DONE;
     if (!plan->works)
         list_works(plan);
-    struct hash hash = work_of(old);
+    struct hash hash = hash_work(old);
     size_t at;
-    if (sorted_find(SORTED(plan->works, plan->work_count, compare_work), &hash, &at)) // of thousands, one
-        print_notice("%s does what %s does and is not in the files: both will run; `katydid rm %s` ends that",
+    if (sorted_find(SORTED(plan->works, plan->work_count, compare_work), &hash, &at)) // report only one match
+        print_notice("%s duplicates %s and is not in the files: both will run until you run `katydid rm %s`",
                      name_short_job(view->job), name_short_job(plan->works[at].job),
                      name_short_job(view->job));
     return COMMAND_DONE;
 }
 
-// No job of the files may come after itself, with the table as it will be.
-static int check_circles(struct plan *plan)
+// Fails if a job from the files would be part of a dependency cycle once the plan is applied.
+static int check_cycles(struct plan *plan)
 {
     CLEANUP(cycle_deinit) struct cycle cycle = {0};
-    char circle[CYCLE_TEXT_ROOM];
+    char chain[CYCLE_TEXT_ROOM];
     bool has_upstream = false;
     for (size_t i = 0; i < plan->set.job_count; i++)
         has_upstream |= cycle_has_upstream(&plan->set.jobs[i].definition);
@@ -258,8 +260,8 @@ static int check_circles(struct plan *plan)
         if (plan->steps[i].kind == STEP_PRUNED)
             cycle_remove(&cycle, plan->steps[i].job);
     for (size_t i = 0; status == COMMAND_DONE && i < plan->count; i++)
-        if (cycle_find(&cycle, plan->steps[i].job, circle))
-            status = cycle_refuse(plan->steps[i].job, circle);
+        if (cycle_find(&cycle, plan->steps[i].job, chain))
+            status = cycle_refuse(plan->steps[i].job, chain);
         else if (plan->steps[i].kind == STEP_ADDED || plan->steps[i].kind == STEP_CHANGED)
             cycle_notice_missing(&cycle, plan->steps[i].job);
     return status;
@@ -273,7 +275,7 @@ static int check_nodes(struct plan *plan)
             continue;
         const struct definition *definition = &plan->steps[i].wanted->definition;
         RETURN_IF_ERROR(demand_check_among(&plan->session, definition, &prospect.nodes));
-        prospect_tell(&prospect, &plan->session, definition);
+        prospect_check_local(&prospect, &plan->session, definition);
     }
     return COMMAND_DONE;
 }
@@ -285,11 +287,11 @@ static int make_plan(const struct command_line *line, struct plan *plan)
     if (command_line_has(line, "prune"))
         RETURN_IF_ERROR(job_view_each(&session->client, &session->trust, plan_removal, plan));
     else if (plan->totals[STEP_ADDED])
-        RETURN_IF_ERROR(job_view_each(&session->client, &session->trust, notice_renamed, plan));
+        RETURN_IF_ERROR(job_view_each(&session->client, &session->trust, warn_renamed, plan));
     return COMMAND_DONE;
 }
 
-// ---- showing and doing ----
+// ---- printing and executing the plan ----
 
 static void print_step(const struct step *step)
 {
@@ -302,7 +304,8 @@ static void print_step(const struct step *step)
         diff_print(buffer_view(&step->before), buffer_view(&step->after), stdout);
 }
 
-// Of what is added all lines are new, with all that was left to defaults.
+// Returns the diff of the whole plan as a JSON string. An added job appears in full, including default
+// values.
 static json_t *diff_document(const struct plan *plan)
 {
     AUTO_FREE char *text = NULL;
@@ -327,7 +330,7 @@ static json_t *dry_document(const struct plan *plan)
                      signer->operator_->name, "is_sealed", signer->is_sealed);
 }
 
-// `why_not`: why nothing of it was done; "" when it was.
+// Prints the steps and totals. `why_not` is the reason that the plan was not applied, or "" if it was.
 static void print_plan(const struct command_line *line, const struct plan *plan, const char *why_not)
 {
     json_auto_t *document = json_object();
@@ -353,8 +356,9 @@ static void print_plan(const struct command_line *line, const struct plan *plan,
                    why_not[0] ? "; nothing was done: " : "", why_not);
 }
 
-// Most likely a year was mistyped, or the file is older than its times.
-static void notice_never(const struct plan *plan)
+// Warns about added or changed jobs that will never be due. The usual cause is a mistyped year or an outdated
+// file.
+static void warn_never_due(const struct plan *plan)
 {
     for (size_t i = 0; i < plan->count; i++) {
         const struct step *step = &plan->steps[i];
@@ -363,10 +367,10 @@ static void notice_never(const struct plan *plan)
         if (!step->record.size || !step->wanted ||
             preview_open_definition(&step->wanted->definition, NULL, &preview, &error))
             continue;
-        char room[PREVIEW_WHY_ROOM];
-        const char *why = preview_why_never(&preview, &step->wanted->definition, clock_wall_ms(), room);
+        char buffer[PREVIEW_WHY_ROOM];
+        const char *why = preview_why_never(&preview, &step->wanted->definition, clock_wall_ms(), buffer);
         if (why)
-            print_notice("%s is never due any more: %s", name_short_job(step->job), why);
+            print_notice("%s will never be due: %s", name_short_job(step->job), why);
         preview_close(&preview);
     }
 }
@@ -395,29 +399,29 @@ static int put_plan(struct plan *plan)
     return status;
 }
 
-static void notice_elsewhere(struct plan *plan)
+static void warn_other_nodes(struct plan *plan)
 {
     CLEANUP(prospect_deinit) struct prospect prospect = {0};
     for (size_t i = 0; i < plan->count; i++)
         if (plan->steps[i].kind == STEP_ADDED || plan->steps[i].kind == STEP_CHANGED)
-            prospect_tell_others(&prospect, &plan->session, &plan->steps[i].wanted->definition);
+            prospect_check_remote(&prospect, &plan->session, &plan->steps[i].wanted->definition);
 }
 
-static int carry_out(const struct command_line *line, struct plan *plan)
+static int execute_plan(const struct command_line *line, struct plan *plan)
 {
     bool is_dry = command_line_has(line, "dry-run");
     if (plan->totals[STEP_PRUNED] && !is_dry && !command_line_has(line, "yes")) {
         print_plan(line, plan, "--yes is missing");
-        return print_failure("%zu job%s would be deleted; say --yes to do it, or --dry-run to look only",
+        return print_failure("%zu job%s would be deleted; add --yes to confirm, or --dry-run to preview",
                              plan->totals[STEP_PRUNED], plan->totals[STEP_PRUNED] == 1 ? "" : "s");
     }
     int status = is_dry ? COMMAND_DONE : put_plan(plan);
     if (status != COMMAND_DONE || plan->session.is_printing)
         return status;
     print_plan(line, plan, is_dry ? "--dry-run" : "");
-    notice_never(plan);
+    warn_never_due(plan);
     if (!is_dry)
-        notice_elsewhere(plan);
+        warn_other_nodes(plan);
     return COMMAND_DONE;
 }
 
@@ -426,11 +430,12 @@ static int read_files(const struct command_line *line, struct job_set *set)
     const char *user = command_line_find(line, "user");
     struct job_schema_context context = {
         .user = user ? user : place_user(),
-        .user_hint = "as root, say with whose rights it runs: `user: NAME` in the file, or apply --user NAME",
+        .user_hint =
+            "when running as root, specify the job's user: `user: NAME` in the file, or apply --user NAME",
         .now_ms = clock_wall_ms(),
     };
     if (user && !name_is_user(bytes_of_text(user)))
-        return print_usage("--user `%.80s` is no name of a user", user);
+        return print_usage("--user `%.80s` is not a valid user name", user);
     for (size_t i = 0; i < line->argument_count; i++)
         RETURN_IF_ERROR(job_set_add_file(set, line->arguments[i], &context));
     job_set_warn_of_groups(set);
@@ -439,17 +444,17 @@ static int read_files(const struct command_line *line, struct job_set *set)
 
 int commands_apply(const struct command_line *line)
 {
-    CLEANUP(forget) struct plan plan = {.replaces = command_line_find(line, "replaces")};
+    CLEANUP(plan_deinit) struct plan plan = {.replaces = command_line_find(line, "replaces")};
     if (command_line_has(line, "print-records") && command_line_has(line, "dry-run"))
-        return print_usage("--print-records signs, --dry-run does not; choose one");
+        return print_usage("--print-records cannot be combined with --dry-run");
     if (command_line_has(line, "yes") && !command_line_has(line, "prune"))
-        return print_usage("--yes goes with --prune");
+        return print_usage("--yes requires --prune");
     RETURN_IF_ERROR(read_files(line, &plan.set));
     if (plan.replaces && plan.set.job_count != 1)
-        return print_failure("one job is to be replaced, and the text holds %zu", plan.set.job_count);
+        return print_failure("--replaces needs exactly one job, but the text has %zu", plan.set.job_count);
     RETURN_IF_ERROR(session_open_signing(line, &plan.session));
     RETURN_IF_ERROR(make_plan(line, &plan));
-    RETURN_IF_ERROR(check_circles(&plan));
+    RETURN_IF_ERROR(check_cycles(&plan));
     RETURN_IF_ERROR(check_nodes(&plan));
-    return carry_out(line, &plan);
+    return execute_plan(line, &plan);
 }

@@ -1,5 +1,6 @@
-// `check`: what a job file means: each trigger in plain words, the next times, what the clock's changes do to
-// them in the coming year, and instants at which many jobs want to start. Needs no agent; changes nothing.
+// the `check` command: validates and explains job files. Shows each trigger in plain words, the next due
+// times, the effect of daylight saving time (DST) changes in the coming year, and times at which many jobs
+// start at once. Needs no agent and changes nothing.
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -27,15 +28,15 @@ enum {
     CHECK_CLASH_DEFAULT = 5,
     CHECK_CLASH_SHOWN = 5,
     CHECK_CLASH_DAYS = 7,
-    CHECK_TIME_COUNT_MAX = 500000, // times looked at for clashes, all jobs together
+    CHECK_TIME_COUNT_MAX = 500000, // due times examined for clashes, over all jobs
     CHECK_NAMES_SHOWN = 4,
 };
 
 #define DAY_MS (24LL * 3600 * 1000)
 
-// ---- clocks that change ----
+// ---- DST changes ----
 
-// Due times within three hours of a change of the clock; SIZE_MAX: they cannot be computed.
+// Returns the number of due times within three hours of a DST change, or SIZE_MAX if they cannot be computed.
 static size_t count_around(const struct definition *definition, const struct dst_note_change *change)
 {
     struct preview preview;
@@ -50,8 +51,8 @@ static size_t count_around(const struct definition *definition, const struct dst
     return count;
 }
 
-// What the job does at one change of its zone's clock: it is touched if the opposite rules would do
-// otherwise.
+// Describes how one DST change affects the job. The job is affected if the opposite gap and overlap settings
+// would give a different number of runs.
 static const char *describe_change(const struct definition *definition, const struct dst_note_change *change)
 {
     struct definition other = *definition;
@@ -61,15 +62,16 @@ static const char *describe_change(const struct definition *definition, const st
     other.overlap = repeats ? DEFINITION_OVERLAP_ONCE : DEFINITION_OVERLAP_TWICE;
     size_t as_is = count_around(definition, change), otherwise = count_around(&other, change);
     if (as_is == otherwise || otherwise == SIZE_MAX)
-        return "no due time is touched";
+        return "no due time is affected";
     if (change->after.utc_offset_s > change->before.utc_offset_s)
-        return skips ? "what the clock jumps over is left out (gap: skip)"
-                     : "what the clock jumps over runs right after the jump (gap: run-after)";
-    return repeats ? "what the clock shows twice runs twice (overlap: twice)"
-                   : "what the clock shows twice runs the first time (overlap: once)";
+        return skips ? "runs in the skipped interval are dropped (gap: skip)"
+                     : "runs in the skipped interval start right after the jump (gap: run-after)";
+    return repeats ? "runs in the repeated interval happen twice (overlap: twice)"
+                   : "runs in the repeated interval happen only once (overlap: once)";
 }
 
-// Intervals go on whatever the clock does: nothing to say of its changes.
+// Returns true if DST changes can affect the job, that is, if it has a cron trigger or a blackout. Intervals
+// are not affected.
 static bool follows_clock(const struct definition *definition)
 {
     return due_count_kind(definition, DEFINITION_CRON) || definition->blackout_count;
@@ -96,14 +98,15 @@ static json_t *list_changes(const struct definition *definition, const struct zo
 
 // ---- one job ----
 
-// `ret_blackouts`: those of them that are not carried out.
+// Returns the next due times as a JSON array, and prints them unless `is_json`. Those that fall in a blackout
+// are also appended to `ret_blackouts`.
 static json_t *list_times(const struct preview *preview, const struct definition *definition, bool is_json,
                           json_t *ret_blackouts)
 {
     json_t *list = json_array();
     int64_t now_ms = clock_wall_ms(), due_ms = now_ms;
-    char room[PREVIEW_WHY_ROOM];
-    const char *never = preview_why_never(preview, definition, now_ms, room);
+    char buffer[PREVIEW_WHY_ROOM];
+    const char *never = preview_why_never(preview, definition, now_ms, buffer);
     for (int i = 0; i < CHECK_NEXT_COUNT && preview_next(preview, due_ms, &due_ms); i++) {
         if (!is_json)
             preview_print(preview, i ? "        " : "  next  ", due_ms, now_ms);
@@ -147,7 +150,7 @@ static json_t *check_job(const struct definition *definition, bool is_json)
     name_join_job(definition->namespace_name, definition->name, job);
     if (preview_open_definition(definition, is_json ? NULL : job_time_zone_name(definition), &preview,
                                 &error))
-        return NULL; // said when the file was read
+        return NULL; // the error was reported when the file was read
     if (!is_json)
         print_line("%s", name_short_job(job));
     json_t *object = json_object(), *blackouts = json_array();
@@ -165,9 +168,9 @@ static json_t *check_job(const struct definition *definition, bool is_json)
         print_where(definition);
     json_object_set_new(object, "next", list_times(&preview, definition, is_json, blackouts));
     json_object_set_new(object, "in_blackout", blackouts);
-    char room[PREVIEW_WHY_ROOM];
+    char buffer[PREVIEW_WHY_ROOM];
     json_object_set_new(object, "never",
-                        document_text_or_null(preview_why_never(&preview, definition, now_ms, room)));
+                        document_text_or_null(preview_why_never(&preview, definition, now_ms, buffer)));
     json_object_set_new(object, "clock_changes",
                         preview.due_count ? list_changes(definition, preview.zone.zone, now_ms,
                                                          is_json || !follows_clock(definition))
@@ -176,17 +179,17 @@ static json_t *check_job(const struct definition *definition, bool is_json)
     return object;
 }
 
-// ---- many jobs at one instant ----
+// ---- clashes: many jobs due at the same time ----
 
 struct instant_of_job {
     int64_t due_ms;
     size_t job;
 };
 
-struct crowd {
+struct clash {
     int64_t due_ms;
-    size_t first, count; // among the instants
-    size_t times;        // how often as many meet
+    size_t first, count; // range in the sorted array of due times
+    size_t times;        // how often this set of jobs is due together
 };
 
 static int compare_instants(const void *a, const void *b)
@@ -197,7 +200,7 @@ static int compare_instants(const void *a, const void *b)
     return (left->job > right->job) - (left->job < right->job);
 }
 
-static size_t gather(const struct job_set *set, struct instant_of_job *instants)
+static size_t collect_times(const struct job_set *set, struct instant_of_job *instants)
 {
     int64_t now_ms = clock_wall_ms();
     size_t count = 0, share = CHECK_TIME_COUNT_MAX / MAX_OF(set->job_count, (size_t)1);
@@ -207,7 +210,7 @@ static size_t gather(const struct job_set *set, struct instant_of_job *instants)
         int64_t due_ms = now_ms;
         if (set->jobs[i].definition.jitter_ms ||
             preview_open_definition(&set->jobs[i].definition, NULL, &preview, &error))
-            continue; // jitter is what keeps jobs apart
+            continue; // jobs with jitter are already spread out
         for (size_t k = 0; k < share && preview_next(&preview, due_ms, &due_ms) &&
                            due_ms < now_ms + CHECK_CLASH_DAYS * DAY_MS;
              k++)
@@ -218,7 +221,7 @@ static size_t gather(const struct job_set *set, struct instant_of_job *instants)
     return count;
 }
 
-static bool is_same_crowd(const struct instant_of_job *instants, const struct crowd *a, const struct crowd *b)
+static bool is_same_clash(const struct instant_of_job *instants, const struct clash *a, const struct clash *b)
 {
     for (size_t i = 0; i < a->count; i++)
         if (a->count != b->count || instants[a->first + i].job != instants[b->first + i].job)
@@ -226,34 +229,35 @@ static bool is_same_crowd(const struct instant_of_job *instants, const struct cr
     return true;
 }
 
-// Instants at which more than `most` jobs are due, the same company counted once; at most CHECK_CLASH_SHOWN.
-static size_t find_crowds(const struct instant_of_job *instants, size_t count, size_t most,
-                          struct crowd crowds[CHECK_CLASH_SHOWN])
+// Finds times at which more than `max` jobs are due, counting each set of jobs once. Returns how many were
+// found, at most CHECK_CLASH_SHOWN.
+static size_t find_clashes(const struct instant_of_job *instants, size_t count, size_t max,
+                           struct clash clashes[CHECK_CLASH_SHOWN])
 {
     size_t found = 0;
     for (size_t first = 0, end; first < count; first = end) {
         size_t known = 0;
         for (end = first; end < count && instants[end].due_ms == instants[first].due_ms;)
             end++;
-        struct crowd crowd = {instants[first].due_ms, first, end - first, 1};
-        while (known < found && !is_same_crowd(instants, &crowds[known], &crowd))
+        struct clash clash = {instants[first].due_ms, first, end - first, 1};
+        while (known < found && !is_same_clash(instants, &clashes[known], &clash))
             known++;
-        if (crowd.count <= most)
+        if (clash.count <= max)
             continue;
         if (known < found)
-            crowds[known].times++;
+            clashes[known].times++;
         else if (found < CHECK_CLASH_SHOWN)
-            crowds[found++] = crowd;
+            clashes[found++] = clash;
     }
     return found;
 }
 
-static json_t *list_crowd(const struct job_set *set, const struct instant_of_job *instants,
-                          const struct crowd *crowd)
+static json_t *list_clash(const struct job_set *set, const struct instant_of_job *instants,
+                          const struct clash *clash)
 {
     json_t *names = json_array();
-    for (size_t i = 0; i < crowd->count; i++) {
-        const struct definition *definition = &set->jobs[instants[crowd->first + i].job].definition;
+    for (size_t i = 0; i < clash->count; i++) {
+        const struct definition *definition = &set->jobs[instants[clash->first + i].job].definition;
         char job[NAME_JOB_ROOM];
         name_join_job(definition->namespace_name, definition->name, job);
         json_array_append_new(names, json_string(name_short_job(job)));
@@ -261,31 +265,31 @@ static json_t *list_crowd(const struct job_set *set, const struct instant_of_job
     return names;
 }
 
-static void print_crowd(const struct crowd *crowd, const json_t *names)
+static void print_clash(const struct clash *clash, const json_t *names)
 {
     char utc[INSTANT_TEXT_SIZE], some[CHECK_NAMES_SHOWN * (NAME_JOB_ROOM + 2) + 8] = "";
     struct phrase phrase;
     phrase_init(&phrase, some, sizeof some);
     for (size_t i = 0; i < MIN_OF(json_array_size(names), (size_t)CHECK_NAMES_SHOWN); i++)
         phrase_add(&phrase, "%s%s", i ? ", " : "", json_string_value(json_array_get(names, i)));
-    instant_print(crowd->due_ms, utc);
-    wrap_field("clash: ", "%zu jobs are due at one instant, %s and %zu times more within %d days: %s%s",
-               crowd->count, utc, crowd->times - 1, (int)CHECK_CLASH_DAYS, some,
-               crowd->count > CHECK_NAMES_SHOWN ? " ..." : "");
+    instant_print(clash->due_ms, utc);
+    wrap_field("clash: ", "%zu jobs are due at the same time, %s and %zu more times within %d days: %s%s",
+               clash->count, utc, clash->times - 1, (int)CHECK_CLASH_DAYS, some,
+               clash->count > CHECK_NAMES_SHOWN ? " ..." : "");
 }
 
-static json_t *check_clashes(const struct job_set *set, size_t most, bool is_json)
+static json_t *check_clashes(const struct job_set *set, size_t max, bool is_json)
 {
     json_t *list = json_array();
-    struct crowd crowds[CHECK_CLASH_SHOWN];
+    struct clash clashes[CHECK_CLASH_SHOWN];
     struct instant_of_job *instants = base_alloc(CHECK_TIME_COUNT_MAX, sizeof *instants);
-    size_t found = find_crowds(instants, gather(set, instants), most, crowds);
+    size_t found = find_clashes(instants, collect_times(set, instants), max, clashes);
     for (size_t i = 0; i < found; i++) {
-        json_t *jobs = list_crowd(set, instants, &crowds[i]);
+        json_t *jobs = list_clash(set, instants, &clashes[i]);
         if (!is_json)
-            print_crowd(&crowds[i], jobs);
-        json_array_append_new(list, json_pack("{s:o, s:o, s:I}", "at", document_time(crowds[i].due_ms),
-                                              "jobs", jobs, "times", (json_int_t)crowds[i].times));
+            print_clash(&clashes[i], jobs);
+        json_array_append_new(list, json_pack("{s:o, s:o, s:I}", "at", document_time(clashes[i].due_ms),
+                                              "jobs", jobs, "times", (json_int_t)clashes[i].times));
     }
     if (found && !is_json)
         print_line("       spread them: H for the minute (`H 3 * * *`), or `jitter: 5m`");
@@ -295,18 +299,18 @@ static json_t *check_clashes(const struct job_set *set, size_t most, bool is_jso
 
 // ---- the command ----
 
-// The files alone, as they would be in an empty fleet.
-static int refuse_circles(const struct job_set *set)
+// Fails if the jobs in the files form a dependency cycle. Jobs already in the fleet are not considered.
+static int check_cycles(const struct job_set *set)
 {
     CLEANUP(cycle_deinit) struct cycle cycle = {0};
-    char circle[CYCLE_TEXT_ROOM];
+    char chain[CYCLE_TEXT_ROOM];
     const char *job;
     for (size_t i = 0; i < set->job_count; i++)
         cycle_add(&cycle, &set->jobs[i].definition);
-    return cycle_find_any(&cycle, &job, circle) ? cycle_refuse(job, circle) : COMMAND_DONE;
+    return cycle_find_any(&cycle, &job, chain) ? cycle_refuse(job, chain) : COMMAND_DONE;
 }
 
-static void check_all(const struct job_set *set, size_t most, bool is_json)
+static void check_all(const struct job_set *set, size_t max, bool is_json)
 {
     json_auto_t *jobs = json_array();
     for (size_t i = 0; i < set->job_count; i++) {
@@ -314,24 +318,24 @@ static void check_all(const struct job_set *set, size_t most, bool is_json)
         if (!is_json)
             printf("\n");
     }
-    json_auto_t *clashes = check_clashes(set, most, is_json);
+    json_auto_t *clashes = check_clashes(set, max, is_json);
     if (is_json)
         document_print(json_pack("{s:O, s:O}", "items", jobs, "clashes", clashes));
     else
         print_line("%s, all fine%s", print_count(set->job_count, "job").text,
-                   json_array_size(clashes) ? " but for the clashes" : "");
+                   json_array_size(clashes) ? " except for the clashes" : "");
 }
 
 int commands_check(const struct command_line *line)
 {
     const struct job_schema_context context = {.user = "nobody", .now_ms = clock_wall_ms()};
     CLEANUP(job_set_deinit) struct job_set set = {0};
-    uint32_t most = CHECK_CLASH_DEFAULT;
-    RETURN_IF_ERROR(option_count(line, "clash", 1000000, &most));
+    uint32_t max = CHECK_CLASH_DEFAULT;
+    RETURN_IF_ERROR(option_count(line, "clash", 1000000, &max));
     for (size_t i = 0; i < line->argument_count; i++)
         RETURN_IF_ERROR(job_set_add_file(&set, line->arguments[i], &context));
-    RETURN_IF_ERROR(refuse_circles(&set));
+    RETURN_IF_ERROR(check_cycles(&set));
     job_set_warn_of_groups(&set);
-    check_all(&set, most, command_line_has(line, "json"));
+    check_all(&set, max, command_line_has(line, "json"));
     return COMMAND_DONE;
 }

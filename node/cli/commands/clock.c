@@ -1,4 +1,5 @@
-// `clock`: how right this node's clock is; `clock trust`: a person vouches for it.
+// the `clock` command, which shows how accurate this node's clock is, and `clock trust`, with which a user
+// declares it correct.
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -20,28 +21,29 @@ static json_t *clock_document(const struct control_status *status)
                      (json_int_t)status->clock_offset_ms, "peers", (json_int_t)status->clock_peers);
 }
 
-// The agent rounds up to steps of which the last has no end.
+// Prints the clock's error bound. The agent rounds the bound up to fixed steps; UINT32_MAX means over a
+// minute and 0 means unknown.
 static void print_error(uint32_t error_ms)
 {
     if (!error_ms)
         print_line(
-            "error     not known: nothing keeps this clock right, and there is none to compare it with");
+            "error     unknown: this clock is not synchronized, and there is no other to compare with");
     else if (error_ms == UINT32_MAX)
         print_line("error     more than a minute");
     else
         print_line("error     at most %s", print_duration(error_ms).text);
 }
 
-// The middle of all clocks counts this one too.
+// Prints this clock's offset from the median of all clocks, including this one.
 static void print_others(uint32_t count, int64_t offset_ms)
 {
     const char *plural = count == 1 ? "" : "s";
     if (!count)
         print_line("others    none could be compared");
     else if (!offset_ms)
-        print_line("others    %u other node%s; this clock is the one in the middle", count, plural);
+        print_line("others    %u other node%s; this clock is the median", count, plural);
     else
-        print_line("others    %u other node%s; this clock is %s %s the one in the middle", count, plural,
+        print_line("others    %u other node%s; this clock is %s %s the median", count, plural,
                    print_duration(llabs(offset_ms)).text, offset_ms < 0 ? "behind" : "ahead of");
 }
 
@@ -55,7 +57,7 @@ static void print_clock(const struct control_status *status)
     print_others(status->clock_peers, status->clock_offset_ms);
 }
 
-static int show(const struct command_line *line, struct client *client)
+static int show_clock(const struct command_line *line, struct client *client)
 {
     struct control_reply reply;
     RETURN_IF_ERROR(client_ask_self(client, &reply));
@@ -63,7 +65,7 @@ static int show(const struct command_line *line, struct client *client)
         document_print(clock_document(&reply.is.status));
     else
         print_clock(&reply.is.status);
-    return COMMAND_DONE; // problems of other kinds are the business of `status`
+    return COMMAND_DONE; // other problems are reported by `status`
 }
 
 static int trust(const struct command_line *line, struct client *client)
@@ -73,7 +75,7 @@ static int trust(const struct command_line *line, struct client *client)
     char node[NAME_ROOM] = "";
     if (client_ask_self(client, &reply) == COMMAND_DONE)
         snprintf(node, sizeof node, "%s", reply.is.status.node_name);
-    if (client_tell(client, &request) != COMMAND_DONE)
+    if (client_execute(client, &request) != COMMAND_DONE)
         return client_end(client);
     if (command_line_has(line, "json"))
         document_print(json_pack("{s:o, s:b, s:s}", "node", document_text(node), "vouched", !request.undo,
@@ -88,9 +90,9 @@ int commands_clock(const struct command_line *line)
     CLEANUP(client_close) struct client client = {0};
     const char *action = command_line_argument(line, 0);
     if (action && strcmp(action, "trust") != 0)
-        return print_usage("clock %s: write `katydid clock` or `katydid clock trust`", action);
+        return print_usage("clock %s: expected `katydid clock` or `katydid clock trust`", action);
     if (!action && command_line_has(line, "undo"))
-        return print_usage("--undo goes with `clock trust`");
+        return print_usage("--undo applies only to `clock trust`");
     RETURN_IF_ERROR(client_open(line, &client));
-    return action ? trust(line, &client) : show(line, &client);
+    return action ? trust(line, &client) : show_clock(line, &client);
 }

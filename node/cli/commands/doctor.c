@@ -1,4 +1,5 @@
-// `doctor`: late? did not fire? failed? log incomplete? The cause, and what to type.
+// the `doctor` command: diagnoses late, missed and failed runs and incomplete logs, and suggests a command to
+// fix each problem.
 #include <stdlib.h>
 #include <string.h>
 
@@ -13,15 +14,15 @@
 
 enum { DAY_MS = 24 * 3600 * 1000 };
 
-// ---- what `status` says ----
+// ---- findings from the agent's status ----
 
 // How to report each finding of the agent. Advice that is not safe to paste, such as expelling a node, stays
 // in the finding's text together with its condition.
 static const struct advice {
     enum reason_code code;
-    const char *kind;    // NULL: another check reports it, with its cause
-    const char *command; // NULL: the check for this kind picks one
-    bool is_remote;      // the command is for the node that the finding is about
+    const char *kind;    // finding kind, or NULL if another check reports the problem
+    const char *command; // suggested command, or NULL if the check for this kind picks one
+    bool is_remote;      // the command must be run on the node that the finding is about
 } ADVICE[] = {
     {REASON_FINDING_NODE_OFFLINE, NULL, NULL, false},
     {REASON_FINDING_NODE_CLOCK_UNTRUSTED, NULL, NULL, false},
@@ -63,7 +64,7 @@ static void report_problem(struct checkup *checkup, const struct control_problem
         return;
     const bool is_remote = advice->is_remote || has_older_zone_data(problem->text);
     const struct report_finding finding = {
-        .kind = advice->kind, .needs_person = true, .on = is_remote ? problem->subject : NULL};
+        .kind = advice->kind, .needs_action = true, .on = is_remote ? problem->subject : NULL};
     report_add(&checkup->report, &finding, "%s", checkup_text(checkup, problem->text).text);
     if (advice->command || is_remote)
         report_command(&checkup->report, "%s", advice->command ? advice->command : "katydid doctor");
@@ -73,7 +74,8 @@ static void report_problem(struct checkup *checkup, const struct control_problem
         host_check_advise_zones(checkup);
 }
 
-// Findings about jobs come last. If the list is cut off before them, findings about nodes may be missing.
+// Reports the agent's findings that are not about jobs. Job findings come last in its list, so if the list
+// was truncated before them, some node findings may be missing.
 static void report_problems(struct checkup *checkup)
 {
     const size_t listed = MIN_OF(checkup->problem_count, (size_t)PROBLEMS_COUNT_MAX - 1);
@@ -81,7 +83,7 @@ static void report_problems(struct checkup *checkup)
         if (!is_of_job(&checkup->problems[i]))
             report_problem(checkup, &checkup->problems[i]);
     if (checkup->problem_count > listed && !is_of_job(&checkup->problems[listed - 1]))
-        report_unseen(&checkup->report, "further problems that `katydid status` does not list");
+        report_skipped(&checkup->report, "further problems that `katydid status` does not list");
 }
 
 static bool ask_status(struct checkup *checkup)
@@ -90,12 +92,12 @@ static bool ask_status(struct checkup *checkup)
     if (!client_find(&checkup->client, &(struct control_request){.kind = CONTROL_STATUS},
                      CONTROL_REPLY_STATUS, &reply))
         return false;
-    checkup->fleet = checkup_keep(checkup, reply.is.status.fleet_name);
+    checkup->fleet = checkup_copy(checkup, reply.is.status.fleet_name);
     checkup->problem_count = MIN_OF(reply.is.status.finding_count, COUNT_OF(checkup->problems));
     for (size_t i = 0; i < checkup->problem_count; i++) {
         const struct control_problem *found = &reply.is.status.findings[i];
-        checkup->problems[i] = (struct control_problem){found->matter, checkup_keep(checkup, found->subject),
-                                                        checkup_keep(checkup, found->text)};
+        checkup->problems[i] = (struct control_problem){found->matter, checkup_copy(checkup, found->subject),
+                                                        checkup_copy(checkup, found->text)};
     }
     if (reply.is.status.drained) {
         report_add(&checkup->report, &(struct report_finding){.kind = "node"},
@@ -105,26 +107,28 @@ static bool ask_status(struct checkup *checkup)
     return true;
 }
 
-// ---- the visit ----
+// ---- running the checks ----
 
-// Machines first: their trouble is often the cause of that of jobs.
+// Runs the checks that need the agent. Nodes are checked first, because node problems often cause job
+// problems.
 static int ask_agent(struct checkup *checkup, const struct command_line *line)
 {
-    report_well(&checkup->report, "the agent");
+    report_ok(&checkup->report, "the agent");
     report_problems(checkup);
-    checkup_ask_members(checkup);
+    checkup_fetch_members(checkup);
     member_check_all(checkup);
     int status = job_check_all(checkup, line);
-    checkup_tell_unreachable(checkup);
-    if (!checkup->is_mute)
+    checkup_add_unreachable(checkup);
+    if (!checkup->timed_out)
         return status;
-    host_check_mute(checkup);
-    report_unseen(&checkup->report, "the remaining checks (the agent stopped responding)");
+    host_check_hung(checkup);
+    report_skipped(&checkup->report, "the remaining checks (the agent stopped responding)");
     return COMMAND_DONE;
 }
 
-// Where no node lives, or one of somebody else, the usual line says all.
-static int refuse(const struct command_line *line)
+// Fails with the usual connection error. Used when the directory holds no node, or one that belongs to
+// another user.
+static int fail_to_connect(const struct command_line *line)
 {
     struct client client;
     int status = client_open(line, &client);
@@ -132,20 +136,20 @@ static int refuse(const struct command_line *line)
     return status == COMMAND_DONE ? print_failure("the agent started a moment ago; try again") : status;
 }
 
-static int visit(struct checkup *checkup, const struct command_line *line)
+static int run_checks(struct checkup *checkup, const struct command_line *line)
 {
     struct pin pin;
     AUTO_FREE char *directory = place_agent(line);
     bool is_open = checkup_open(checkup, directory), answers = false;
     if (!is_open && trust_read_pin(checkup->client.directory, &pin))
-        return refuse(line);
+        return fail_to_connect(line);
     if (!is_open)
         host_check_absent(checkup);
     else if (!host_check_stopped(checkup) && !(answers = ask_status(checkup)))
-        host_check_mute(checkup);
+        host_check_hung(checkup);
     int status = answers ? ask_agent(checkup, line) : COMMAND_DONE;
     if (!answers)
-        report_unseen(&checkup->report, "jobs and other nodes (run `katydid doctor` on another node)");
+        report_skipped(&checkup->report, "jobs and other nodes (run `katydid doctor` on another node)");
     if (!report_has_kind(&checkup->report, "disk"))
         host_check_disk(checkup);
     host_check_boot(checkup);
@@ -173,7 +177,7 @@ int commands_doctor(const struct command_line *line)
                               .now_ms = clock_wall_ms()};
     char job[NAME_JOB_ROOM];
     RETURN_IF_ERROR(read_options(line, &checkup, job));
-    RETURN_IF_ERROR(visit(&checkup, line));
+    RETURN_IF_ERROR(run_checks(&checkup, line));
     if (command_line_has(line, "json"))
         report_print_document(&checkup.report, checkup.since_ms);
     else

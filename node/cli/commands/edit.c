@@ -1,5 +1,5 @@
-// `edit`, `set`: one job, changed in the person's editor or by options, is signed as the successor of what
-// was opened.
+// the `edit` and `set` commands: change one job, in an editor or through options, and sign the result as its
+// next version.
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -27,17 +27,17 @@
 struct editing {
     bool is_json;
     struct session *session;
-    struct job_view *view; // the version that was opened
-    char path[64];         // of the text; stays when something goes wrong, so that no typing is lost
+    struct job_view *view; // the version being edited
+    char path[64];         // temporary file; kept on failure so that the user's edits are not lost
     struct job_change_base base;
-    struct buffer before; // owned: YAML of the job alone
-    struct job_set set;   // owned: what came back
+    struct buffer before; // owned: the job's YAML before the change
+    struct job_set set;   // owned: the job as parsed after the change
 };
 
 static int write_text(struct editing *editing)
 {
     static const char HEAD[] =
-        "# Save and leave the editor to sign this as the next version; leave it unchanged to do nothing.\n"
+        "# Save and quit to sign this as the next version. Quit without changes to cancel.\n"
         "katydid: 1\njobs:\n";
     snprintf(editing->path, sizeof editing->path, "/tmp/katydid-edit-XXXXXX.yaml");
     int file = mkstemps(editing->path, (int)strlen(".yaml"));
@@ -48,7 +48,8 @@ static int write_text(struct editing *editing)
     return is_written ? COMMAND_DONE : print_failure("%s: %s", editing->path, strerror(errno));
 }
 
-// $VISUAL or $EDITOR may carry options, so the shell takes it apart.
+// Runs the user's editor on the temporary file. Uses the shell, because $VISUAL or $EDITOR may include
+// options.
 static int run_editor(const struct editing *editing)
 {
     const char *editor = getenv("VISUAL");
@@ -72,12 +73,12 @@ static int read_back(struct editing *editing)
     struct job_schema_context context = {.user_hint = "`user` is missing", .now_ms = clock_wall_ms()};
     RETURN_IF_ERROR(job_set_add_file(&editing->set, editing->path, &context));
     if (editing->set.job_count != 1 || !job_set_has_job(&editing->set, base->namespace_name, base->name))
-        return print_failure("%s: it must hold %s and no other job; a job cannot be renamed", editing->path,
-                             name_short_job(editing->view->job));
+        return print_failure("%s: the file must contain %s and no other job; a job cannot be renamed",
+                             editing->path, name_short_job(editing->view->job));
     return COMMAND_DONE;
 }
 
-// Somebody may have signed another version while the editor was open.
+// Fails, printing a diff, if another version of the job was signed while the editor was open.
 static int check_base(struct editing *editing)
 {
     CLEANUP(job_view_close) struct job_view now = {0};
@@ -110,7 +111,8 @@ static void print_result(const struct editing *editing, const struct definition 
     }
 }
 
-// What does not run any more because of its signer is signed anew.
+// Returns true, and prints "unchanged", if there is nothing to sign. An identical job must still be signed
+// again if its signer is no longer authorized.
 static bool is_unchanged(const struct editing *editing, const struct definition *definition)
 {
     const struct trust_definition *before = &editing->view->signed_;
@@ -121,14 +123,14 @@ static bool is_unchanged(const struct editing *editing, const struct definition 
     return is_same;
 }
 
-// The view is gone afterwards.
-static void tell_prospects(struct editing *editing, const struct definition *definition)
+// Warns if the changed job cannot run. Invalidates `editing->view`.
+static void warn_preflight(struct editing *editing, const struct definition *definition)
 {
     CLEANUP(prospect_deinit) struct prospect prospect = {0};
     char job[NAME_JOB_ROOM];
     memcpy(job, editing->view->job, sizeof job);
-    prospect_tell(&prospect, editing->session, definition);
-    prospect_tell_others(&prospect, editing->session, definition);
+    prospect_check_local(&prospect, editing->session, definition);
+    prospect_check_remote(&prospect, editing->session, definition);
     session_notice_problem(editing->session, job);
 }
 
@@ -136,11 +138,11 @@ static int sign_and_put(struct editing *editing, struct definition *definition)
 {
     struct signer *signer = &editing->session->signer;
     RETURN_IF_ERROR(sign_check(signer, SCOPE_DEFINE, definition->namespace_name, definition->user));
-    job_change_follow(definition, &editing->base, sign_stamp(signer));
+    job_change_set_next(definition, &editing->base, sign_stamp(signer));
     sign_definition(signer, definition, session_add(editing->session));
     RETURN_IF_ERROR(session_put(editing->session));
     print_result(editing, definition, true);
-    tell_prospects(editing, definition);
+    warn_preflight(editing, definition);
     return COMMAND_DONE;
 }
 
@@ -150,11 +152,11 @@ static int check_fleet(struct session *session, const struct definition *definit
     return demand_check(session, definition);
 }
 
-static int take_back(struct editing *editing)
+static int apply_edits(struct editing *editing)
 {
     int status = read_back(editing);
     if (status != COMMAND_DONE) {
-        print_notice("nothing was changed; your text is in %s, for `katydid apply` once it is right",
+        print_notice("nothing was changed; your text is in %s: fix it and use `katydid apply`",
                      editing->path);
         return status;
     }
@@ -174,25 +176,26 @@ static int edit(const struct command_line *line, struct editing *editing)
     (void)line;
     RETURN_IF_ERROR(write_text(editing));
     RETURN_IF_ERROR(run_editor(editing));
-    RETURN_IF_ERROR(take_back(editing));
+    RETURN_IF_ERROR(apply_edits(editing));
     unlink(editing->path);
     return COMMAND_DONE;
 }
 
-// A time that was mistyped must not take the place of one that works.
+// Fails if the schedule was changed to one that is never due, so that a mistyped time cannot replace a
+// working one.
 static int check_future(const struct definition *definition, const struct definition *before)
 {
     const struct hash wanted = definition_schedule(definition), present = definition_schedule(before);
-    char room[PREVIEW_WHY_ROOM], text[ADD_OPTIONS_TEXT_ROOM];
+    char buffer[PREVIEW_WHY_ROOM], text[ADD_OPTIONS_TEXT_ROOM];
     struct preview preview;
     struct preview_error error;
     if (hash_equal(&wanted, &present) || preview_open_definition(definition, NULL, &preview, &error))
         return COMMAND_DONE;
-    const char *why = preview_why_never(&preview, definition, clock_wall_ms(), room);
+    const char *why = preview_why_never(&preview, definition, clock_wall_ms(), buffer);
     preview_close(&preview);
     if (!why)
         return COMMAND_DONE;
-    add_options_name(why, text);
+    add_options_reword(why, text);
     return print_failure("never due: %s; nothing was changed", text);
 }
 
@@ -231,12 +234,13 @@ int commands_edit(const struct command_line *line)
 
 int commands_set(const struct command_line *line)
 {
-    bool says_something = line->has_rest;
+    bool has_change = line->has_rest;
     for (size_t i = 0; i < line->value_count; i++) {
         const char *option = line->values[i].option->name;
-        says_something |= add_options_key_of(option).key || strcmp(option, "unset") == 0;
+        has_change |= add_options_key_of(option).key || strcmp(option, "unset") == 0;
     }
-    if (!says_something)
-        return print_usage("say what to change, like --daily 04:00; `katydid help set` lists the options");
+    if (!has_change)
+        return print_usage(
+            "specify what to change, like --daily 04:00; `katydid help set` lists the options");
     return change(line, set);
 }

@@ -1,4 +1,4 @@
-// `emit`: tells the fleet that something happened, signed by you or by this node.
+// the `emit` command: sends a custom event to the fleet, signed by the operator or by this node.
 #include <stdio.h>
 #include <string.h>
 
@@ -18,11 +18,12 @@ static int read_name(const struct command_line *line, struct event_record *event
     const char *text = command_line_argument(line, 0);
     const char *namespace_name = command_line_find(line, "namespace");
     if (namespace_name && strchr(text, '/'))
-        return print_usage("%s: it names its namespace already; leave out --namespace", text);
+        return print_usage("%s already includes a namespace; omit --namespace", text);
     if (!name_split_job(text, event->namespace_name, event->name))
-        return print_usage("%s: a name like deploy or ops/deploy belongs there", text);
+        return print_usage("%s: invalid event name; use NAME or NAMESPACE/NAME", text);
     if (namespace_name && !name_is_valid(bytes_of_text(namespace_name)))
-        return print_usage("--namespace %s: letters, digits, dots, dashes and underscores", namespace_name);
+        return print_usage("--namespace %s: use only letters, digits, dots, dashes and underscores",
+                           namespace_name);
     if (namespace_name)
         snprintf(event->namespace_name, sizeof event->namespace_name, "%s", namespace_name);
     return COMMAND_DONE;
@@ -32,7 +33,7 @@ static int read_expiry(const struct command_line *line, uint64_t *ret_ms)
 {
     RETURN_IF_ERROR(option_duration(line, "expires", ret_ms));
     if (*ret_ms == 0 || *ret_ms > LIMIT_EVENT_MS_MAX)
-        return print_usage("--expires %s: more than nothing and at most 24h",
+        return print_usage("--expires %s: must be greater than 0 and at most 24h",
                            command_line_find(line, "expires"));
     return COMMAND_DONE;
 }
@@ -42,16 +43,17 @@ static int read_data(const struct command_line *line, struct buffer *data)
     const char *text = command_line_find(line, "data"), *path = command_line_find(line, "data-file");
     const char *dash = command_line_argument(line, 1);
     if (dash && strcmp(dash, "-") != 0)
-        return print_usage("%s: write - for standard input, or --data TEXT", dash);
+        return print_usage("%s: unexpected argument; use - for standard input, or --data TEXT", dash);
     if ((text != NULL) + (path != NULL) + (dash != NULL) > 1)
-        return print_usage("--data, --data-file and - together; choose one");
+        return print_usage("use only one of --data, --data-file and -");
     if (text)
         buffer_add_text(data, text);
     else if (path || dash)
         RETURN_IF_ERROR(job_set_read_text(path ? path : dash, data));
     if (data->size > LIMIT_EVENT_DATA_SIZE_MAX)
-        return print_failure("an event carries at most %d bytes; put more where the job can fetch it",
-                             LIMIT_EVENT_DATA_SIZE_MAX);
+        return print_failure(
+            "event data is limited to %d bytes; store larger data where the job can fetch it",
+            LIMIT_EVENT_DATA_SIZE_MAX);
     return COMMAND_DONE;
 }
 
@@ -66,7 +68,7 @@ static void print_done(const struct command_line *line, const struct event_recor
         print_line("emitted %s", name);
 }
 
-// ---- signed by you ----
+// ---- signed by the operator ----
 
 static int emit_signed(const struct command_line *line, struct event_record *event, uint64_t expires_ms)
 {

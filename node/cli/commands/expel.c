@@ -1,5 +1,5 @@
-// `expel`: an operator takes a machine out of the fleet for good. Its key counts no more, its name is free;
-// what becomes of its jobs is shown.
+// the `expel` command: permanently removes a node from the fleet, which revokes its key and frees its name.
+// Then reports where its jobs moved.
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
@@ -13,20 +13,20 @@
 #include "proto/reason.h"
 
 enum {
-    SETTLE_MS = 10000, // for others to take its jobs
-    LOOK_AGAIN_MS = 200,
+    TAKEOVER_WAIT_MS = 10000, // how long to wait for other nodes to take over the jobs
+    POLL_MS = 200,
 };
 
 struct job {
     char name[NAME_JOB_ROOM]; // "namespace/name"
-    char owner[NAME_ROOM];    // now; "": nobody
-    bool is_stuck;            // no node may run it
+    char owner[NAME_ROOM];    // current owner, or "" if none
+    bool is_stuck;            // no node is eligible to run the job
     bool is_pinned;
 };
 
 struct expelling {
     const char *node;
-    struct job *jobs; // owned: those that lived on the node
+    struct job *jobs; // owned: jobs that the node owned or that are pinned to it
     size_t count, capacity;
     bool is_expelled, is_purged;
 };
@@ -36,7 +36,7 @@ static void expelling_deinit(struct expelling *expelling)
     free(expelling->jobs);
 }
 
-static struct job *find(struct expelling *expelling, const char *name)
+static struct job *find_job(struct expelling *expelling, const char *name)
 {
     for (size_t i = 0; i < expelling->count; i++)
         if (strcmp(expelling->jobs[i].name, name) == 0)
@@ -44,11 +44,11 @@ static struct job *find(struct expelling *expelling, const char *name)
     return NULL;
 }
 
-static int note(void *context, const struct job_view *view)
+static int track_job(void *context, const struct job_view *view)
 {
     struct expelling *expelling = context;
     bool is_pinned = strcmp(view->signed_.definition.node, expelling->node) == 0;
-    struct job *job = find(expelling, view->job);
+    struct job *job = find_job(expelling, view->job);
     if (!job && !expelling->is_expelled && (is_pinned || strcmp(view->row->owner, expelling->node) == 0))
         job = APPEND(expelling->jobs, expelling->count, expelling->capacity);
     if (!job)
@@ -61,7 +61,7 @@ static int note(void *context, const struct job_view *view)
     return COMMAND_DONE;
 }
 
-static bool is_settled(const struct expelling *expelling)
+static bool is_reassigned(const struct expelling *expelling)
 {
     for (size_t i = 0; i < expelling->count; i++)
         if (!expelling->jobs[i].is_stuck && !expelling->jobs[i].owner[0])
@@ -71,13 +71,13 @@ static bool is_settled(const struct expelling *expelling)
 
 static int wait_for_owners(struct session *session, struct expelling *expelling)
 {
-    const struct timespec pause = {.tv_nsec = LOOK_AGAIN_MS * 1000000L};
-    int64_t end_ms = clock_wall_ms() + SETTLE_MS;
+    const struct timespec pause = {.tv_nsec = POLL_MS * 1000000L};
+    int64_t end_ms = clock_wall_ms() + TAKEOVER_WAIT_MS;
     int status;
     do {
         nanosleep(&pause, NULL);
-        status = job_view_each(&session->client, &session->trust, note, expelling);
-    } while (status == COMMAND_DONE && !is_settled(expelling) && clock_wall_ms() < end_ms);
+        status = job_view_each(&session->client, &session->trust, track_job, expelling);
+    } while (status == COMMAND_DONE && !is_reassigned(expelling) && clock_wall_ms() < end_ms);
     return status;
 }
 
@@ -93,9 +93,9 @@ static void print_document(const struct expelling *expelling)
 static void print_screen(const struct expelling *expelling)
 {
     size_t pinned = 0;
-    print_line("%s is expelled: its key counts no more, its name is free", expelling->node);
+    print_line("%s is expelled: its key is revoked and its name can be reused", expelling->node);
     if (expelling->is_purged)
-        print_line("all that it told of runs is dropped from the history");
+        print_line("all runs that it reported are removed from the history");
     for (size_t i = 0; i < expelling->count; i++) {
         const struct job *job = &expelling->jobs[i];
         pinned += job->is_pinned && !job->owner[0];
@@ -105,8 +105,8 @@ static void print_screen(const struct expelling *expelling)
             print_line("%s has no node to run on now", name_short_job(job->name));
     }
     if (pinned)
-        print_notice("jobs pinned to %s wait for a machine of that name: `katydid invite --replace %s` lets "
-                     "one in, `katydid edit JOB` moves a job",
+        print_notice("jobs pinned to %s wait for a node of that name: add one with `katydid invite --replace "
+                     "%s`, or move a job with `katydid edit JOB`",
                      expelling->node, expelling->node);
 }
 
@@ -116,16 +116,16 @@ static int expel(const struct command_line *line, struct session *session)
     RETURN_IF_ERROR(nodes_find(session, command_line_argument(line, 0), &node));
     bool is_purged = command_line_has(line, "purge");
     if (node->is_revoked && !is_purged)
-        return print_failure("%s was expelled before", node->name);
+        return print_failure("%s is already expelled", node->name);
     if (node_id_equal(&node->id, &session->trust.node))
-        return print_failure("%s is the node that this command speaks to: run it on another one, or `katydid "
-                             "leave` here",
-                             node->name);
+        return print_failure(
+            "%s is the local node: run this command on another node, or run `katydid leave` here",
+            node->name);
     CLEANUP(expelling_deinit) struct expelling expelling = {.node = node->name, .is_purged = is_purged};
     RETURN_IF_ERROR(nodes_check_scope(session, &node->labels));
     if (is_purged)
         RETURN_IF_ERROR(nodes_check_unique(&session->directory, command_line_argument(line, 0), node));
-    RETURN_IF_ERROR(job_view_each(&session->client, &session->trust, note, &expelling));
+    RETURN_IF_ERROR(job_view_each(&session->client, &session->trust, track_job, &expelling));
     RETURN_IF_ERROR(nodes_expel(session, node, is_purged, session_add(session)));
     RETURN_IF_ERROR(session_put(session));
     expelling.is_expelled = true;

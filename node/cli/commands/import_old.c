@@ -10,17 +10,17 @@
 #include "node/cli/output/print.h"
 #include "proto/reason.h"
 
-struct heir {                 // what the fleet has of one line
-    char name[NAME_JOB_ROOM]; // "": nothing
-    char trouble[PRINT_ROOM]; // "": it can run
+struct match {                // the fleet job that replaces one crontab line
+    char name[NAME_JOB_ROOM]; // job name, or "" if there is no such job
+    char problem[PRINT_ROOM]; // why the job cannot run, or "" if it can
 };
 
 struct search {
     const struct crontab_import *import;
-    struct heir *heirs; // owned: one for each job of the import
+    struct match *matches; // owned: one per imported job
 };
 
-// ---- which lines have a job ----
+// ---- matching lines to jobs ----
 
 static const char *command_of(const struct definition *definition)
 {
@@ -53,9 +53,10 @@ static bool has_variables(const struct definition *found, const struct definitio
     return count == made->environment_count;
 }
 
-// How surely a job stands for a line; 0: not at all. Its name may have been edited on the way, or the rest
-// but for command and user; not both. The name counts less: it moves when a line is put in above.
-static int likeness(const struct definition *found, const struct definition *made)
+// Scores how well the fleet job `found` matches the imported job `made`; 0 means no match. Command and user
+// must be equal, and so must the name or the other settings. The name counts less, because generated names
+// shift when a crontab line is inserted.
+static int score_match(const struct definition *found, const struct definition *made)
 {
     if (strcmp(command_of(found), command_of(made)) != 0 || strcmp(found->user, made->user) != 0)
         return 0;
@@ -64,61 +65,62 @@ static int likeness(const struct definition *found, const struct definition *mad
     return 2 * is_alike + (strcmp(found->name, made->name) == 0);
 }
 
-static const char *trouble_of(const struct job_view *view)
+static const char *job_problem(const struct job_view *view)
 {
     if (view->signed_.permission != PERMISSION_GRANTED)
         return REASON_CONST(SIGNER_INVALID);
     return view->row->paused ? REASON_CONST(PAUSED) : view->row->problem;
 }
 
-// A job stands for one line.
-static int look_at(void *context, const struct job_view *view)
+// Assigns a fleet job to the unmatched crontab line that it matches best, if any.
+static int match_job(void *context, const struct job_view *view)
 {
     struct search *search = context;
-    struct heir *heir = NULL;
+    struct match *match = NULL;
     int best = 0;
     for (size_t i = 0; i < search->import->job_count; i++) {
-        int here = likeness(&view->signed_.definition, &search->import->jobs[i].definition);
-        if (!search->heirs[i].name[0] && here > best) {
-            heir = &search->heirs[i];
+        int here = score_match(&view->signed_.definition, &search->import->jobs[i].definition);
+        if (!search->matches[i].name[0] && here > best) {
+            match = &search->matches[i];
             best = here;
         }
     }
-    if (heir) {
-        snprintf(heir->name, sizeof heir->name, "%s", name_short_job(view->job));
-        reason_copy(heir->trouble, sizeof heir->trouble, reason_text(trouble_of(view)).text);
+    if (match) {
+        snprintf(match->name, sizeof match->name, "%s", name_short_job(view->job));
+        reason_copy(match->problem, sizeof match->problem, reason_text(job_problem(view)).text);
     }
     return COMMAND_DONE;
 }
 
-static bool goes_off(const struct search *search, size_t index)
+static bool should_disable(const struct search *search, size_t index)
 {
-    return !search->import->jobs[index].item->is_off && search->heirs[index].name[0] &&
-           !search->heirs[index].trouble[0];
+    return !search->import->jobs[index].item->is_disabled && search->matches[index].name[0] &&
+           !search->matches[index].problem[0];
 }
 
-// ---- the files ----
+// ---- rewriting crontabs ----
 
-static bool line_goes_off(const struct search *search, const char *path, size_t number)
+static bool should_disable_line(const struct search *search, const char *path, size_t number)
 {
     for (size_t i = 0; i < search->import->job_count; i++) {
         const struct crontab_import_job *job = &search->import->jobs[i];
         if (job->path == path && number >= job->item->line &&
             number < job->item->line + job->item->line_count)
-            return goes_off(search, i);
+            return should_disable(search, i);
     }
     return false;
 }
 
-// `search` NULL: the marks go. Adds the lines that changed to `count`.
+// Disables the lines of `file` that have a working job, or re-enables all lines if `search` is NULL. Adds the
+// number of changed lines to `count`.
 static int rewrite(const struct crontab_import_file *file, const struct search *search, size_t *count)
 {
     CLEANUP(buffer_deinit) struct buffer out = {0};
     struct bytes text = file->text;
     size_t mark = strlen(CRONTAB_OFF), changed = 0;
     for (size_t number = 1; text.size; number++) {
-        struct bytes line = wording_take_raw_line(&text);
-        bool adds = search && line_goes_off(search, file->path, number);
+        struct bytes line = wording_next_raw_line(&text);
+        bool adds = search && should_disable_line(search, file->path, number);
         bool drops = !search && line.size >= mark && memcmp(line.data, CRONTAB_OFF, mark) == 0;
         buffer_add_text(&out, adds ? CRONTAB_OFF : "");
         buffer_add(&out, line.data + drops * mark, line.size - drops * mark);
@@ -142,37 +144,37 @@ static int rewrite_all(const struct crontab_import *import, const struct search 
     return status;
 }
 
-// False: the line is off, and its job can run.
-static bool tell_trouble(const struct crontab_import_job *job, const struct heir *heir)
+// Warns and returns true if the line has no job in the fleet or its job cannot run.
+static bool warn_problem(const struct crontab_import_job *job, const struct match *match)
 {
-    const char *state = job->item->is_off ? "is off and runs nowhere" : "stays with cron";
-    if (!heir->name[0])
+    const char *state = job->item->is_disabled ? "is off and runs nowhere" : "stays with cron";
+    if (!match->name[0])
         print_notice("%s:%zu %s: the fleet has no job %s with this command; apply the import first",
                      job->path, job->item->line, state, job->definition.name);
-    else if (heir->trouble[0])
-        print_notice("%s:%zu %s: job %s: %s", job->path, job->item->line, state, heir->name, heir->trouble);
-    return !heir->name[0] || heir->trouble[0];
+    else if (match->problem[0])
+        print_notice("%s:%zu %s: job %s: %s", job->path, job->item->line, state, match->name, match->problem);
+    return !match->name[0] || match->problem[0];
 }
 
 static int switch_off(const struct search *search)
 {
-    size_t count = 0, troubles = 0;
+    size_t count = 0, problems = 0;
     int status = rewrite_all(search->import, search, &count);
     for (size_t i = 0; i < search->import->job_count; i++)
-        troubles += tell_trouble(&search->import->jobs[i], &search->heirs[i]);
-    print_line(count ? "--enable-old is the way back" : "nothing was changed");
-    return status == COMMAND_DONE && troubles ? COMMAND_PARTIAL : status;
+        problems += warn_problem(&search->import->jobs[i], &search->matches[i]);
+    print_line(count ? "use --enable-old to undo this" : "nothing was changed");
+    return status == COMMAND_DONE && problems ? COMMAND_PARTIAL : status;
 }
 
 int import_old_disable(const struct command_line *line, const struct crontab_import *import)
 {
     CLEANUP(session_close) struct session session = {0};
     RETURN_IF_ERROR(session_open(line, &session));
-    struct search search = {import, base_alloc(import->job_count + 1, sizeof *search.heirs)};
-    int status = job_view_each(&session.client, &session.trust, look_at, &search);
+    struct search search = {import, base_alloc(import->job_count + 1, sizeof *search.matches)};
+    int status = job_view_each(&session.client, &session.trust, match_job, &search);
     if (status == COMMAND_DONE)
         status = switch_off(&search);
-    free(search.heirs);
+    free(search.matches);
     return status;
 }
 
@@ -183,9 +185,9 @@ int import_old_enable(const struct crontab_import *import)
     if (status == COMMAND_DONE && !count)
         print_line("no line is switched off");
     else if (count)
-        print_line("their jobs run beside them until you type:");
+        print_line("their jobs will also keep running until you remove them:");
     for (size_t i = 0; count && i < import->job_count; i++)
-        if (import->jobs[i].item->is_off)
+        if (import->jobs[i].item->is_disabled)
             print_line("  katydid rm %s", import->jobs[i].definition.name);
     return status;
 }

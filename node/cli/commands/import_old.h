@@ -1,7 +1,8 @@
-// import_old.h - `import crontab --disable-old` and `--enable-old`: who runs a line, cron or the fleet.
+// import_old.h - `import crontab --disable-old` and `--enable-old`: switch crontab lines between cron and the
+// fleet.
 //
-// A line is switched off by a mark in front of it (CRONTAB_OFF), and only when the fleet has a job that does
-// the same and can run. The way back takes the marks away, and needs no agent. Both give a command_status.
+// A line is disabled by prefixing it with CRONTAB_OFF, and only if the fleet has an equivalent job that can
+// run. Enabling removes the prefix and needs no agent. Both functions return a command_status.
 #ifndef NODE_CLI_COMMANDS_IMPORT_OLD_H
 #define NODE_CLI_COMMANDS_IMPORT_OLD_H
 

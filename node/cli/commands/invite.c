@@ -1,5 +1,6 @@
-// `invite`: a token for a machine that is to join. The key in it is made here and goes nowhere else; the
-// agent gets the signed invite, and the token tells a machine where that agent is and how to know it.
+// the `invite` command: creates a join token. The token's key is generated here and stored only in the token.
+// The agent receives the signed invite, and the token tells the joining node how to reach and authenticate
+// that agent.
 #include <sodium.h>
 #include <stdio.h>
 
@@ -22,14 +23,14 @@ enum { EXPIRES_MS_DEFAULT = 24 * 3600 * 1000 };
 
 struct inviting {
     struct session session;
-    struct arena arena; // of the labels
+    struct arena arena; // backs the labels
     struct invite invite;
     struct token token;
     struct secret_key token_secret;
-    struct buffer expels; // --replace: the envelope that ends the old machine's key
+    struct buffer expels; // with --replace: signed revocation of the old node's key
 };
 
-// ---- what was asked for ----
+// ---- options ----
 
 static int read_options(const struct command_line *line, struct inviting *inviting)
 {
@@ -39,7 +40,7 @@ static int read_options(const struct command_line *line, struct inviting *inviti
     *invite = (struct invite){.name_pattern = "*", .made_ms = clock_wall_ms(), .uses = 1};
     RETURN_IF_ERROR(option_labels(line, &inviting->arena, &invite->labels));
     if (uses && !command_line_parse_count(uses, LIMIT_MEMBER_COUNT_MAX, &invite->uses))
-        return print_usage("--uses %s: a number from 1 to %d belongs there", uses, LIMIT_MEMBER_COUNT_MAX);
+        return print_usage("--uses %s: expected a number from 1 to %d", uses, LIMIT_MEMBER_COUNT_MAX);
     RETURN_IF_ERROR(option_duration(line, "expires", &duration_ms));
     if (duration_ms == 0)
         return print_usage("--expires 0s: such a token could never be used");
@@ -47,22 +48,24 @@ static int read_options(const struct command_line *line, struct inviting *inviti
     return COMMAND_DONE;
 }
 
-// ---- where the new machine has to go ----
+// ---- identity and addresses of the inviting node ----
 
-// The pin says which node lives here, and the directory, from signed records, what its key is.
-static int take_key(struct inviting *inviting)
+// Puts the local node's public key into the token. The pin file identifies the node, and its key comes from
+// signed directory records.
+static int load_key(struct inviting *inviting)
 {
     const struct directory_node *self =
         directory_find(&inviting->session.directory, &inviting->invite.redeemer);
     if (!self || !self->has_keys || self->is_revoked)
-        return print_failure("the agent does not show that its node belongs to the fleet%s",
+        return print_failure("the agent cannot prove that its node belongs to the fleet%s",
                              self && self->is_revoked ? ": it was expelled" : "; do not trust it");
     inviting->token.redeemer_key = self->datagram_key;
     return COMMAND_DONE;
 }
 
-// The new machine gets name and labels of the old one, whose key ends when the new one is let in.
-static int replace(const struct command_line *line, struct inviting *inviting)
+// Handles --replace. The new node inherits the old node's name and labels, and the old node's key is revoked
+// when the new one joins.
+static int plan_replacement(const struct command_line *line, struct inviting *inviting)
 {
     const char *name = command_line_find(line, "replace");
     const struct directory_node *node;
@@ -70,8 +73,7 @@ static int replace(const struct command_line *line, struct inviting *inviting)
         return COMMAND_DONE;
     RETURN_IF_ERROR(nodes_find(&inviting->session, name, &node));
     if (node_id_equal(&node->id, &inviting->invite.redeemer))
-        return print_failure("%s is the node that would let the new machine in: run this on another one",
-                             node->name);
+        return print_failure("%s cannot invite its own replacement: run this on another node", node->name);
     inviting->invite.name_pattern = node->name;
     if (!inviting->invite.labels.count)
         inviting->invite.labels = node->labels;
@@ -91,8 +93,9 @@ static void add_address(struct token *token, const char *text, bool *all_local)
     *all_local = *all_local && socket_is_local(&address);
 }
 
-// Where the agent says it is reached: not proved, and it need not be, since the key decides who answers.
-static int take_addresses(struct inviting *inviting)
+// Puts the agent's addresses into the token. They need no verification, because the joining node
+// authenticates the agent by its key.
+static int load_addresses(struct inviting *inviting)
 {
     struct control_reply reply;
     bool all_local = true;
@@ -101,11 +104,10 @@ static int take_addresses(struct inviting *inviting)
         add_address(&inviting->token, reply.is.status.listen[i], &all_local);
     if (!inviting->token.address_count)
         return print_failure(
-            "the agent has no address where others could reach it; start it with --advertise");
+            "the agent has no address that other nodes can reach; start it with --advertise");
     if (all_local)
-        print_notice(
-            "this machine has no network yet, or its agent listens on this machine only: elsewhere the token "
-            "works only with `katydid join - --at ADDRESS`");
+        print_notice("this machine has no network yet, or its agent listens only on loopback: other machines "
+                     "must use `katydid join - --at ADDRESS`");
     return COMMAND_DONE;
 }
 
@@ -137,12 +139,13 @@ static void print_token(const struct command_line *line, const struct inviting *
                                  (json_int_t)inviting->invite.uses));
     } else {
         print_line("%.*s", (int)text.size, (const char *)text.data);
-        print_notice("give it to `katydid join -` on the new machine, on stdin; it lets %u machine%s in and "
-                     "expires %s",
-                     inviting->invite.uses, inviting->invite.uses == 1 ? "" : "s",
-                     print_relative(inviting->invite.expires_ms, clock_wall_ms()).text);
+        print_notice(
+            "pass it to `katydid join -` on the new machine, on stdin; it admits %u machine%s and expires %s",
+            inviting->invite.uses, inviting->invite.uses == 1 ? "" : "s",
+            print_relative(inviting->invite.expires_ms, clock_wall_ms()).text);
         if (inviting->expels.size)
-            print_notice("once it is used, the present %s is expelled", command_line_find(line, "replace"));
+            print_notice("once the token is used, the current %s will be expelled",
+                         command_line_find(line, "replace"));
     }
     sodium_memzero(text.data, text.size);
 }
@@ -155,18 +158,18 @@ static int invite(const struct command_line *line, struct inviting *inviting)
     inviting->token.authority_number = head.number;
     inviting->token.authority_head = head.id.hash;
     inviting->invite.redeemer = inviting->session.trust.node;
-    RETURN_IF_ERROR(take_key(inviting));
-    RETURN_IF_ERROR(replace(line, inviting));
+    RETURN_IF_ERROR(load_key(inviting));
+    RETURN_IF_ERROR(plan_replacement(line, inviting));
     RETURN_IF_ERROR(nodes_check_scope(&inviting->session, &inviting->invite.labels));
-    RETURN_IF_ERROR(take_addresses(inviting));
+    RETURN_IF_ERROR(load_addresses(inviting));
     RETURN_IF_ERROR(put_invite(inviting));
     print_token(line, inviting);
     return COMMAND_DONE;
 }
 
-// ---- --list and --revoke: tokens that could still let somebody in ----
+// ---- --list and --revoke: tokens that are still valid ----
 
-struct opening {
+struct listing {
     struct session session;
     bool revokes;
     struct grid grid;
@@ -183,33 +186,33 @@ static void add_labels(const struct labels *labels, struct buffer *out)
     buffer_add_u8(out, 0);
 }
 
-static void show_invite(struct opening *opening, const char *by, const struct invite *invite)
+static void show_invite(struct listing *listing, const char *by, const struct invite *invite)
 {
     CLEANUP(buffer_deinit) struct buffer labels = {0};
-    struct print_text expires = local_time_short(opening->zone.zone, invite->expires_ms, clock_wall_ms());
+    struct print_text expires = local_time_short(listing->zone.zone, invite->expires_ms, clock_wall_ms());
     if (permission_term_is_postdated(invite->made_ms, invite->expires_ms, clock_wall_ms()))
-        expires = print_format("void: dated ahead");
+        expires = print_format("void: future-dated");
     add_labels(&invite->labels, &labels);
-    grid_add(&opening->grid, by);
-    grid_add_format(&opening->grid, "%u", invite->uses);
-    grid_add(&opening->grid, (const char *)labels.data);
-    grid_add(&opening->grid, expires.text);
-    json_array_append_new(opening->documents, json_pack("{s:o, s:I, s:o, s:o}", "by", document_text(by),
+    grid_add(&listing->grid, by);
+    grid_add_format(&listing->grid, "%u", invite->uses);
+    grid_add(&listing->grid, (const char *)labels.data);
+    grid_add(&listing->grid, expires.text);
+    json_array_append_new(listing->documents, json_pack("{s:o, s:I, s:o, s:o}", "by", document_text(by),
                                                         "uses", (json_int_t)invite->uses, "labels",
                                                         document_text((const char *)labels.data), "expires",
                                                         document_time(invite->expires_ms)));
 }
 
-// A token is taken back by an invite for the same token key that lets nobody in. The node that would have
-// opened the door sees it and keeps it shut; who came in before stays.
-static void withdraw(struct session *session, struct invite *invite)
+// Revokes a token by signing an invite for the same token key with zero uses. The inviting node then rejects
+// the token. Nodes that have already joined are not affected.
+static void revoke_invite(struct session *session, struct invite *invite)
 {
     invite->uses = 0;
     invite->expels = (struct bytes){0};
     sign_invite(session, invite);
 }
 
-static int take_invite(struct opening *opening, struct bytes record)
+static int handle_invite(struct listing *listing, struct bytes record)
 {
     struct envelope envelope;
     struct invite invite;
@@ -218,62 +221,61 @@ static int take_invite(struct opening *opening, struct bytes record)
     outcome = outcome ? outcome : invite_decode(envelope.body, &arena, &invite);
     if (!outcome) {
         const struct authority_log_operator *by =
-            authority_log_find_operator(&opening->session.trust.log, &envelope.signer);
-        show_invite(opening, by ? by->name : "?", &invite);
-        if (opening->revokes)
-            withdraw(&opening->session, &invite);
+            authority_log_find_operator(&listing->session.trust.log, &envelope.signer);
+        show_invite(listing, by ? by->name : "?", &invite);
+        if (listing->revokes)
+            revoke_invite(&listing->session, &invite);
     }
-    return outcome ? print_failure("the agent shows an invite that cannot be read") : COMMAND_DONE;
+    return outcome ? print_failure("the agent sent an invite that cannot be parsed") : COMMAND_DONE;
 }
 
-static int take_invites(const struct command_line *line, struct opening *opening)
+static int fetch_invites(const struct command_line *line, struct listing *listing)
 {
-    struct client *client = &opening->session.client;
+    struct client *client = &listing->session.client;
     struct control_reply reply;
-    RETURN_IF_ERROR(opening->revokes ? session_open_signing(line, &opening->session)
-                                     : session_open(line, &opening->session));
-    if (opening->revokes)
-        RETURN_IF_ERROR(sign_check(&opening->session.signer, SCOPE_INVITE, NULL, NULL));
+    RETURN_IF_ERROR(listing->revokes ? session_open_signing(line, &listing->session)
+                                     : session_open(line, &listing->session));
+    if (listing->revokes)
+        RETURN_IF_ERROR(sign_check(&listing->session.signer, SCOPE_INVITE, NULL, NULL));
     int status = COMMAND_DONE;
     client_send(client, &(struct control_request){.kind = CONTROL_INVITES});
     while (client_next(client, CONTROL_REPLY_RECORD, &reply))
         if (status == COMMAND_DONE)
-            status = take_invite(opening, reply.is.record);
+            status = handle_invite(listing, reply.is.record);
     int end = client_end(client);
     status = status == COMMAND_DONE ? end : status;
-    return status == COMMAND_DONE ? session_put(&opening->session) : status;
+    return status == COMMAND_DONE ? session_put(&listing->session) : status;
 }
 
-static void print_invites(const struct command_line *line, struct opening *opening)
+static void print_invites(const struct command_line *line, struct listing *listing)
 {
-    size_t count = json_array_size(opening->documents);
+    size_t count = json_array_size(listing->documents);
     if (command_line_has(line, "json")) {
-        document_print(json_incref(opening->documents));
+        document_print(json_incref(listing->documents));
         return;
     }
     if (count)
-        grid_print(&opening->grid, stdout);
-    if (opening->revokes)
-        print_notice(
-            "no token lets anybody in any more (%zu taken back); `katydid members` shows who came in "
-            "before",
-            count);
+        grid_print(&listing->grid, stdout);
+    if (listing->revokes)
+        print_notice("all invite tokens are now invalid (%zu revoked); `katydid members` shows the nodes "
+                     "that already joined",
+                     count);
     else if (!count)
-        print_notice("no token is open");
+        print_notice("no valid invite tokens");
 }
 
-static int invite_open(const struct command_line *line)
+static int list_or_revoke(const struct command_line *line)
 {
     static const char *const HEADINGS[] = {"BY", "USES", "LABELS", "EXPIRES"};
-    struct opening opening = {
+    struct listing listing = {
         .revokes = command_line_has(line, "revoke"), .documents = json_array(), .zone = zone_file_local()};
-    grid_init(&opening.grid, HEADINGS, COUNT_OF(HEADINGS));
-    int status = take_invites(line, &opening);
+    grid_init(&listing.grid, HEADINGS, COUNT_OF(HEADINGS));
+    int status = fetch_invites(line, &listing);
     if (status == COMMAND_DONE)
-        print_invites(line, &opening);
-    json_decref(opening.documents);
-    grid_deinit(&opening.grid);
-    session_close(&opening.session);
+        print_invites(line, &listing);
+    json_decref(listing.documents);
+    grid_deinit(&listing.grid);
+    session_close(&listing.session);
     return status;
 }
 
@@ -281,9 +283,9 @@ int commands_invite(const struct command_line *line)
 {
     struct inviting inviting = {0};
     if (command_line_has(line, "list") || command_line_has(line, "revoke"))
-        return invite_open(line);
+        return list_or_revoke(line);
     if (command_line_has(line, "replace") && command_line_has(line, "uses"))
-        return print_usage("--replace and --uses together: one machine takes the place of one");
+        return print_usage("--replace cannot be combined with --uses: a node has only one replacement");
     int status = read_options(line, &inviting);
     if (status == COMMAND_DONE)
         status = invite(line, &inviting);

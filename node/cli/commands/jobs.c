@@ -1,4 +1,4 @@
-// `jobs`: a line for each job, those that need a person first.
+// the `jobs` command: prints one line per job, starting with those that need attention.
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -14,17 +14,17 @@
 #include "node/io/json/reply_json.h"
 #include "proto/reason.h"
 
-enum { REASON_BESIDE_SIZE_MAX = 8 }; // "exit 127"; a longer one is a remark
+enum { REASON_BESIDE_SIZE_MAX = 8 }; // fits "exit 127"; a longer reason goes in the notes column
 
-enum rank { RANK_WRONG, RANK_STUCK, RANK_WELL };
+enum rank { RANK_FAILED, RANK_STUCK, RANK_OK };
 
-struct row {                // its texts are in the arena of the list
-    struct control_job job; // name, owner, problem, and what is no pointer
+struct row {                // one table row; its strings live in the list's arena
+    struct control_job job; // only the name, owner, problem and non-pointer fields are valid
     const char *when, *where, *reason;
     enum rank rank;
     size_t index;
-    bool has_running;                   // on some node; `job` tells of this one, and counts what is frozen
-    const struct control_turn *waiting; // the first of its runs that does not run; NULL: none
+    bool has_running; // running on any node; `job.running` is local only and includes frozen runs
+    const struct control_queue_entry *waiting; // the job's first queued or frozen run, or NULL if none
 };
 
 struct list {
@@ -32,22 +32,22 @@ struct list {
     struct arena texts;
     struct row *rows; // owned
     size_t count, capacity;
-    json_t *indexes;   // of each job, by its whole name
-    json_t *documents; // NULL: it is for people
-    json_t *silent;    // the names of nodes that could not be asked
+    json_t *indexes;     // maps each full job name to its index
+    json_t *documents;   // JSON output, or NULL when printing a table
+    json_t *unreachable; // names of unreachable nodes
     struct queues queues;
 };
 
-static const char *keep(struct list *list, const char *text)
+static const char *copy_text(struct list *list, const char *text)
 {
     return arena_text(&list->texts, bytes_of_text(text));
 }
 
 static enum rank rank_of(const struct control_job *job)
 {
-    if (last_run_is_wrong(job) && (!job->paused || job->problem[0]))
-        return RANK_WRONG;
-    return job->problem[0] ? RANK_STUCK : RANK_WELL;
+    if (last_run_failed(job) && (!job->paused || job->problem[0]))
+        return RANK_FAILED;
+    return job->problem[0] ? RANK_STUCK : RANK_OK;
 }
 
 static void add_row(struct list *list, const struct job_view *view)
@@ -58,17 +58,17 @@ static void add_row(struct list *list, const struct job_view *view)
                   &(struct job_text_reader){list->zone.zone, list->zone.name, clock_wall_ms(), false}, &when);
     job_text_where(&view->signed_.definition, &where);
     *row = (struct row){.job = *view->row,
-                        .when = keep(list, (const char *)when.data),
-                        .where = keep(list, (const char *)where.data),
+                        .when = copy_text(list, (const char *)when.data),
+                        .where = copy_text(list, (const char *)where.data),
                         .reason = "",
                         .rank = rank_of(view->row),
                         .index = list->count};
-    row->job.job = keep(list, view->job);
-    row->job.owner = keep(list, view->row->owner);
-    row->job.problem = keep(list, view->row->problem);
+    row->job.job = copy_text(list, view->job);
+    row->job.owner = copy_text(list, view->row->owner);
+    row->job.problem = copy_text(list, view->row->problem);
 }
 
-static int take_job(void *context, const struct job_view *view)
+static int add_job(void *context, const struct job_view *view)
 {
     struct list *list = context;
     json_object_set_new(list->indexes, view->job, document_number(json_object_size(list->indexes)));
@@ -79,7 +79,7 @@ static int take_job(void *context, const struct job_view *view)
     return COMMAND_DONE;
 }
 
-static void take_turn(struct list *list, const struct control_turn *turn)
+static void add_turn(struct list *list, const struct control_queue_entry *turn)
 {
     const json_t *number = json_object_get(list->indexes, turn->job);
     size_t index = (size_t)json_integer_value(number);
@@ -94,32 +94,34 @@ static void take_turn(struct list *list, const struct control_turn *turn)
         list->rows[index].waiting = turn;
 }
 
-// A row does not tell on which node a run of its job waits: so all are asked, once for the whole table.
+// Adds queue entries to the jobs. A job row does not say on which node its runs are waiting, so all nodes are
+// queried, once for the whole table.
 static void add_turns(const struct client *client, struct list *list)
 {
-    queues_ask_beside(client, "", NULL, 0, &list->queues);
+    queues_fetch_extra(client, "", NULL, 0, &list->queues);
     for (size_t i = 0; i < json_array_size(list->documents); i++)
         json_object_set_new(json_array_get(list->documents, i), "queue", json_array());
     for (size_t i = 0; i < list->queues.turn_count; i++)
-        take_turn(list, &list->queues.turns[i]);
+        add_turn(list, &list->queues.turns[i]);
 }
 
 static void add_reasons(struct client *client, struct list *list)
 {
-    uint64_t until_ms = clock_now_ms() + LAST_RUN_PATIENCE_MS;
+    uint64_t until_ms = clock_now_ms() + LAST_RUN_TIMEOUT_MS;
     for (size_t i = 0; i < list->count; i++)
-        if (list->rows[i].rank == RANK_WRONG && !list->rows[i].job.problem[0]) {
-            const struct last_run last = last_run_ask(client, list->rows[i].job.job, until_ms);
-            list->rows[i].reason = keep(list, last.reason);
+        if (list->rows[i].rank == RANK_FAILED && !list->rows[i].job.problem[0]) {
+            const struct last_run last = last_run_fetch(client, list->rows[i].job.job, until_ms);
+            list->rows[i].reason = copy_text(list, last.reason);
         }
 }
 
-// Who sees to it did not answer, or nobody does and some node is away: what this node heard last may be old.
+// Returns true if the job's last result may be out of date: its owner did not reply, or it has no owner
+// because a node is offline.
 static bool is_unknown(const struct list *list, const struct control_job *job)
 {
     if (job->owner[0])
-        return json_object_get(list->silent, job->owner) != NULL;
-    return json_object_size(list->silent) && reason_find(job->problem, REASON_NODE_OFFLINE);
+        return json_object_get(list->unreachable, job->owner) != NULL;
+    return json_object_size(list->unreachable) && reason_find(job->problem, REASON_NODE_OFFLINE);
 }
 
 static void add_last(const struct list *list, const struct row *row, struct grid *grid)
@@ -181,14 +183,14 @@ static void print_rows(struct list *list)
     grid_print(&grid, stdout);
 }
 
-static int ask(struct session *session, struct list *list)
+static int fetch_jobs(struct session *session, struct list *list)
 {
     const struct control_reply *end = &session->client.end;
-    int status = job_view_each(&session->client, &session->trust, take_job, list);
+    int status = job_view_each(&session->client, &session->trust, add_job, list);
     if ((status != COMMAND_DONE && status != COMMAND_PARTIAL) || !json_object_size(list->indexes))
         return status;
     for (size_t i = 0; i < end->unreachable_count; i++)
-        json_object_set_new(list->silent, end->unreachable[i], json_true());
+        json_object_set_new(list->unreachable, end->unreachable[i], json_true());
     add_turns(&session->client, list);
     add_reasons(&session->client, list);
     return status;
@@ -201,19 +203,19 @@ int commands_jobs(const struct command_line *line)
                         .texts.ceiling = SIZE_MAX,
                         .indexes = json_object(),
                         .documents = command_line_has(line, "json") ? json_array() : NULL,
-                        .silent = json_object()};
+                        .unreachable = json_object()};
     int status = session_open(line, &session);
     if (status == COMMAND_DONE)
-        status = ask(&session, &list);
+        status = fetch_jobs(&session, &list);
     if (list.documents && (status == COMMAND_DONE || status == COMMAND_PARTIAL))
         document_print(json_incref(list.documents));
     else if (list.count)
         print_rows(&list);
     else if (status == COMMAND_DONE)
-        print_notice("no jobs yet; `katydid help add` shows how to make one");
+        print_notice("no jobs yet; `katydid help add` shows how to create one");
     json_decref(list.indexes);
     json_decref(list.documents);
-    json_decref(list.silent);
+    json_decref(list.unreachable);
     queues_deinit(&list.queues);
     arena_deinit(&list.texts);
     free(list.rows);

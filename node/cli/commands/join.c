@@ -1,6 +1,6 @@
-// `join`: this machine becomes a node of a fleet, with a token. Keys are made first and kept whatever
-// happens, so that trying again after a lost answer costs no second use; all else is written only when
-// everything the inviter said has proved true.
+// the `join` command: uses a token to add this machine to a fleet. The node's keys are generated first and
+// always kept, so that a retry after a lost reply does not consume another use of the token. Everything else
+// is written only after the inviting node's reply has been verified.
 #include <errno.h>
 #include <fcntl.h>
 #include <sodium.h>
@@ -24,23 +24,23 @@
 #include "node/io/clock.h"
 
 enum {
-    TOKEN_FILE_SIZE_MAX = 16 * 1024, // with any line breaks a mail program may have added
-    FAILURES_ROOM = 2048,
+    TOKEN_FILE_SIZE_MAX = 16 * 1024, // allows for line breaks added by a mail program
+    FAILURES_SIZE = 2048,
     ANSWER_MS = 30 * 1000,
 };
 
 struct joining {
     struct token token;
     char name[NAME_ROOM];
-    bool is_chosen; // the name
+    bool is_chosen; // the name was given with --name
     struct agent_dir dir;
     struct agent_keys keys;
     struct joiner joiner;
-    int socket; // -1: none; open while the inviter waits for our keys record
+    int socket; // open until our keys record is sent to the inviting node; -1 if closed
     struct newcomer newcomer;
-    struct buffer keys_record; // envelope
+    struct buffer keys_record; // signed envelope
     struct record_id keys_id;
-    char failures[FAILURES_ROOM]; // what came of each address
+    char failures[FAILURES_SIZE]; // error text for each address tried
 };
 
 // ---- the token ----
@@ -65,7 +65,7 @@ static int read_all(int file, const char *path, char *out, size_t *ret_size)
     return COMMAND_DONE;
 }
 
-// Somebody wrote the token itself where its file should be.
+// Returns true if the argument appears to be the token itself instead of a file name.
 static bool looks_like_token(const char *argument)
 {
     return strlen(argument) > 100 && !strpbrk(argument, "/.") && access(argument, F_OK) != 0;
@@ -74,8 +74,8 @@ static bool looks_like_token(const char *argument)
 static int open_source(const char *argument, int *ret_file)
 {
     if (looks_like_token(argument))
-        return print_usage("a token as an argument is seen by everybody on this machine; it belongs on stdin "
-                           "(katydid join -) or into a file, and this one should not be used any more");
+        return print_usage("a token given as an argument is visible to every user of this machine; pass it "
+                           "on stdin (katydid join -) or in a file, and do not use this one any more");
     int file =
         strcmp(argument, "-") == 0 ? dup(STDIN_FILENO) : open(argument, O_RDONLY | O_CLOEXEC | O_NOCTTY);
     if (file < 0)
@@ -89,9 +89,9 @@ static int open_source(const char *argument, int *ret_file)
 static int refuse_token(int outcome, size_t position)
 {
     if (outcome == TOKEN_BAD_CHARACTER)
-        return print_failure("the token is not right: %s (character %zu); copy it once more, whole",
+        return print_failure("invalid token: %s (character %zu); copy the whole token again",
                              token_outcome_text(outcome), position);
-    return print_failure("the token is not right: %s; copy it once more, whole", token_outcome_text(outcome));
+    return print_failure("invalid token: %s; copy the whole token again", token_outcome_text(outcome));
 }
 
 static int read_token(const struct command_line *line, struct token *ret_token)
@@ -113,8 +113,8 @@ static int read_token(const struct command_line *line, struct token *ret_token)
     return status;
 }
 
-// A person knows better than the token where the inviter is: its machine may have moved since.
-static int take_places(const struct command_line *line, struct token *token)
+// Replaces the token's addresses with those given by --at, for when the inviting node has moved.
+static int override_addresses(const struct command_line *line, struct token *token)
 {
     const char *text;
     for (size_t i = 0; (text = command_line_find_nth(line, "at", i)); i++) {
@@ -130,7 +130,7 @@ static int take_places(const struct command_line *line, struct token *token)
 
 // ---- keys ----
 
-static int take_keys(struct joining *joining)
+static int load_keys(struct joining *joining)
 {
     const struct agent_dir *dir = &joining->dir;
     int error = agent_keys_load(dir->net, &joining->keys);
@@ -139,12 +139,12 @@ static int take_keys(struct joining *joining)
         error = agent_keys_save(dir->net, dir->network_user, dir->network_group, &joining->keys);
     }
     if (error == -EBADMSG)
-        return print_failure("%s/net/keys is damaged and no node lives there: remove it and try again",
+        return print_failure("%s/net/keys is damaged and no node is set up there: remove it and try again",
                              dir->path);
     return error ? print_failure("%s/net/keys: %s", dir->path, strerror(-error)) : COMMAND_DONE;
 }
 
-// ---- the talk ----
+// ---- the join exchange ----
 
 static void add_failure(struct joining *joining, const struct address *address, const char *what)
 {
@@ -155,23 +155,24 @@ static void add_failure(struct joining *joining, const struct address *address, 
              what);
 }
 
-static const char *text_of(const struct joiner *joiner)
+static const char *failure_text(const struct joiner *joiner)
 {
     switch (joiner->outcome) {
     case JOINER_IMPOSTOR:
         return "this is not the machine that invited you";
     case JOINER_BROKEN:
         return stream_outcome_text(joiner->stream_outcome);
-    case JOINER_STRANGE:
-        return "its answer makes no sense to this version";
+    case JOINER_MALFORMED:
+        return "this version cannot parse its reply";
     default:
-        return "it hung up: it has no open invite for this token";
+        return "connection closed: it has no valid invite for this token";
     }
 }
 
-// 0: an outcome of the joiner, or the other side closed. Negative: -errno. Who was asked may take its time:
-// it answers when the use of the token is on its disk.
-static int talk(struct joiner *joiner, int socket)
+// Runs the join exchange. Returns 0 once `joiner` has an outcome or the peer closes the connection, or
+// -errno. The timeout is longer after the handshake, because the inviting node replies only after it has
+// recorded the token's use on disk.
+static int run_exchange(struct joiner *joiner, int socket)
 {
     struct call_data data = {.size = 1};
     int error = call_send(socket, joiner_output(joiner));
@@ -184,7 +185,8 @@ static int talk(struct joiner *joiner, int socket)
     return error;
 }
 
-// True when there is nothing to gain from another address.
+// Tries to join through one address. Returns true if the answer is final (admitted or refused), false if the
+// next address should be tried.
 static bool try_address(struct joining *joining, const struct address *address)
 {
     struct joiner_options options = {.token = &joining->token,
@@ -200,14 +202,14 @@ static bool try_address(struct joining *joining, const struct address *address)
     joiner_deinit(&joining->joiner);
     joiner_init(&joining->joiner, &options);
     sodium_memzero(&options.one_time, sizeof options.one_time);
-    error = talk(&joining->joiner, joining->socket);
+    error = run_exchange(&joining->joiner, joining->socket);
     int outcome = joining->joiner.outcome;
     if (outcome == JOINER_ADMITTED)
         return true;
     close(joining->socket);
     joining->socket = -1;
     if (outcome != JOINER_REFUSED)
-        add_failure(joining, address, error ? strerror(-error) : text_of(&joining->joiner));
+        add_failure(joining, address, error ? strerror(-error) : failure_text(&joining->joiner));
     return outcome == JOINER_REFUSED;
 }
 
@@ -217,16 +219,15 @@ static int ask_inviter(struct joining *joining)
     for (size_t i = 0; i < joining->token.address_count && !is_over; i++)
         is_over = try_address(joining, &joining->token.addresses[i]);
     if (!is_over)
-        return print_failure(
-            "nobody let this machine in: %s; is the agent that made the token running, and can "
-            "it be reached from here? If it has another address now, add --at ADDRESS",
-            joining->failures);
+        return print_failure("cannot join: %s; check that the agent that issued the token is running and "
+                             "reachable, and add --at ADDRESS if its address has changed",
+                             joining->failures);
     if (joining->joiner.outcome == JOINER_REFUSED)
-        return print_failure("not let in: %s", joining->joiner.refusal);
+        return print_failure("join refused: %s", joining->joiner.refusal);
     return COMMAND_DONE;
 }
 
-static int check(struct joining *joining)
+static int verify_reply(struct joining *joining)
 {
     const struct newcomer_claim claim = {.token = &joining->token,
                                          .node_key = agent_keys_node_key(&joining->keys),
@@ -234,13 +235,13 @@ static int check(struct joining *joining)
                                          .records = buffer_view(&joining->joiner.records)};
     int outcome = newcomer_init(&joining->newcomer, &claim);
     if (outcome)
-        return print_failure("do not trust the machine that answered: %s; nothing was kept but the keys of "
-                             "this machine",
-                             newcomer_outcome_text(outcome));
+        return print_failure(
+            "do not trust the machine that answered: %s; only this machine's keys were saved",
+            newcomer_outcome_text(outcome));
     return COMMAND_DONE;
 }
 
-// ---- to disk ----
+// ---- saving ----
 
 static void add_seeds(const struct token *token, struct buffer *out)
 {
@@ -252,7 +253,8 @@ static void add_seeds(const struct token *token, struct buffer *out)
     }
 }
 
-// The network process finds the others by their alive records.
+// Writes the node's initial state, including the other members' alive records, which the network process uses
+// to find them.
 static int save(struct joining *joining)
 {
     struct newcomer *newcomer = &joining->newcomer;
@@ -266,15 +268,16 @@ static int save(struct joining *joining)
                              &joining->keys, &records, buffer_view(&seeds));
 }
 
-// Tells the inviter our keys, so that the fleet can talk to this node as soon as its agent runs.
-static void tell_keys(struct joining *joining)
+// Sends our keys record to the inviting node, so that the fleet can talk to this node as soon as its agent
+// starts.
+static void send_keys(struct joining *joining)
 {
-    joiner_tell_keys(&joining->joiner, buffer_view(&joining->keys_record));
+    joiner_send_keys(&joining->joiner, buffer_view(&joining->keys_record));
     if (call_send(joining->socket, joiner_output(&joining->joiner)) == 0)
         call_finish(joining->socket);
 }
 
-// ---- what became of it ----
+// ---- output ----
 
 static void print_joined(const struct command_line *line, const struct joining *joining)
 {
@@ -299,33 +302,34 @@ static void print_joined(const struct command_line *line, const struct joining *
 
 static int join(const struct command_line *line, struct joining *joining)
 {
-    RETURN_IF_ERROR(take_keys(joining));
+    RETURN_IF_ERROR(load_keys(joining));
     RETURN_IF_ERROR(ask_inviter(joining));
-    RETURN_IF_ERROR(check(joining));
+    RETURN_IF_ERROR(verify_reply(joining));
     joining->keys.fleet = joining->token.fleet;
     joining->keys_id = birth_sign_keys(&joining->keys, &joining->joiner.admission, &joining->keys_record);
     RETURN_IF_ERROR(save(joining));
-    tell_keys(joining);
+    send_keys(joining);
     if (strcmp(joining->name, joining->newcomer.self->name) != 0)
-        print_notice("in the fleet this machine is called %s, as it was let in",
+        print_notice("this machine was admitted to the fleet under the name %s",
                      joining->newcomer.self->name);
     print_joined(line, joining);
     return COMMAND_DONE;
 }
 
-// A copy has the host name of its original as a rule, and that goes on under it.
-static void name_copy(const struct command_line *line, const char *path, char name[NAME_ROOM])
+// Appends a random suffix to `name` if this is a cloned node with the same name as the original. Clones
+// usually keep the original's host name, and the original still uses it.
+static void rename_clone(const struct command_line *line, const char *path, char name[NAME_ROOM])
 {
     char taken[NAME_ROOM];
-    uint8_t chance[2];
-    if (!leave_is_copy(line, path, taken) || strcmp(taken, name) != 0)
+    uint8_t suffix[2];
+    if (!leave_is_clone(line, path, taken) || strcmp(taken, name) != 0)
         return;
-    clock_entropy(chance, sizeof chance);
+    clock_entropy(suffix, sizeof suffix);
     snprintf(name, NAME_ROOM, "%.*s-%.4s", (int)(NAME_ROOM - sizeof "-0000"), taken,
-             print_hex(chance, sizeof chance).text);
+             print_hex(suffix, sizeof suffix).text);
 }
 
-static void forget(struct joining *joining)
+static void joining_deinit(struct joining *joining)
 {
     if (joining->socket >= 0)
         close(joining->socket);
@@ -338,24 +342,25 @@ static void forget(struct joining *joining)
 
 static int join_fleet(const struct command_line *line)
 {
-    CLEANUP(forget) struct joining joining = {.socket = -1, .is_chosen = command_line_has(line, "name")};
+    CLEANUP(joining_deinit)
+    struct joining joining = {.socket = -1, .is_chosen = command_line_has(line, "name")};
     option_host_name(joining.name);
     RETURN_IF_ERROR(option_name(line, "name", joining.name));
     RETURN_IF_ERROR(read_token(line, &joining.token));
-    RETURN_IF_ERROR(take_places(line, &joining.token));
+    RETURN_IF_ERROR(override_addresses(line, &joining.token));
     RETURN_IF_ERROR(service_prepare(line));
     AUTO_FREE char *path = place_dir(line), *former = NULL;
     if (command_line_has(line, "anew") && !joining.is_chosen)
-        name_copy(line, path, joining.name);
+        rename_clone(line, path, joining.name);
     if (command_line_has(line, "anew"))
-        RETURN_IF_ERROR(leave_make_room(line, path, &former));
+        RETURN_IF_ERROR(leave_clear_dir(line, path, &former));
     int status =
         agent_dir_create(&joining.dir, path) ? print_failure("%s", joining.dir.why) : join(line, &joining);
     agent_dir_close(&joining.dir);
     if (former)
-        leave_settle(path, former, status == COMMAND_DONE);
+        leave_finish(path, former, status == COMMAND_DONE);
     else if (status != COMMAND_DONE && command_line_has(line, "anew"))
-        print_notice("this machine is in no fleet now; `katydid join` lets it in, once that is mended");
+        print_notice("this machine is not in any fleet now; fix the problem and run `katydid join` again");
     return status;
 }
 
@@ -365,7 +370,7 @@ int commands_join(const struct command_line *line)
     return service_finish(line);
 }
 
-// ---- rejoin: tells the agent where a node of its fleet is now, after all it knew of have moved ----
+// ---- rejoin: gives the agent a peer's address after all known addresses have changed ----
 
 static int rejoin(const struct command_line *line, struct client *client, const struct socket_lookup *host)
 {
@@ -377,8 +382,8 @@ static int rejoin(const struct command_line *line, struct client *client, const 
     }
     const struct control_request request = {
         .kind = CONTROL_REJOIN, .names = names, .name_count = host->count};
-    client->awaited = "a node to answer there";
-    if (client_tell(client, &request) != COMMAND_DONE)
+    client->awaited = "a node to answer at that address";
+    if (client_execute(client, &request) != COMMAND_DONE)
         return client_end(client);
     if (command_line_has(line, "json"))
         document_print(json_pack("{s:s}", "text", client->end.text));

@@ -16,7 +16,7 @@
 #include "node/io/clock.h"
 #include "proto/text.h"
 
-enum { KEY_ID_SIZE_MIN = 4 }; // shorter beginnings of an id are no name
+enum { KEY_ID_SIZE_MIN = 4 }; // shortest id prefix that selects an operator
 
 static void add_words(struct buffer *out, const char *title, const char *const *words, size_t count)
 {
@@ -110,9 +110,9 @@ const struct authority_log_operator *key_find_operator(const struct trust *trust
     for (size_t i = 0; i < trust->log.operator_count; i++) {
         const struct authority_log_operator *operator_ = &trust->log.operators[i];
         struct print_text id = print_hex(&operator_->id, sizeof operator_->id);
-        bool is_meant = strcmp(operator_->name, text) == 0 ||
+        bool is_match = strcmp(operator_->name, text) == 0 ||
                         (strlen(text) >= KEY_ID_SIZE_MIN && text_starts_with(id.text, text));
-        if (is_meant && (!found || found->is_revoked))
+        if (is_match && (!found || found->is_revoked))
             found = operator_;
     }
     return found;
@@ -122,9 +122,9 @@ static int check_root(const struct trust *trust, const char *path, const struct 
 {
     const struct node_id id = node_id_of(&key->public_key);
     if (key->role != KEYSTORE_ROOT)
-        return print_failure("%s is an operator key; who may sign what is signed with a root key", path);
+        return print_failure("%s is an operator key; this command needs a root key", path);
     if (!hash_equal(&key->fleet.hash, &trust->log.fleet.hash))
-        return print_failure("%s is of another fleet than this agent", path);
+        return print_failure("%s belongs to a different fleet than this agent", path);
     if (authority_log_find_revocation(&trust->log, &id))
         return print_failure("the root key %s was revoked; use the other one with --root FILE", path);
     return COMMAND_DONE;
@@ -177,9 +177,9 @@ int commands_key(const struct command_line *line)
             continue;
         if (has_argument != (i > 0))
             return print_usage(
-                i ? "who? usage: katydid key request NAME, key grant FILE|NAME, key revoke NAME"
-                  : "too many words; usage: katydid key list");
+                i ? "missing argument; usage: katydid key request NAME, key grant FILE|NAME, key revoke NAME"
+                  : "too many arguments; usage: katydid key list");
         return KINDS[i].run(line);
     }
-    return print_usage("`key %.40s` is unknown; write key list, request, grant or revoke", what);
+    return print_usage("`key %.40s` is unknown; expected key list, request, grant or revoke", what);
 }

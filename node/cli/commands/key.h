@@ -1,7 +1,8 @@
-// key.h - `key`: who may sign what in the fleet, as its root has written it into the authority log.
+// key.h - the `key` command: manages operator keys and their permissions, which the root key records in the
+// authority log.
 //
-// A person makes a key where it will be used (`request`), the holder of the root key enters its public half
-// (`grant`), so no private key ever travels. `revoke` takes all power from it again.
+// A user generates a key on the machine where it will be used (`request`), and the holder of the root key
+// registers the public key (`grant`), so private keys are never transferred. `revoke` invalidates a key.
 #ifndef NODE_CLI_COMMANDS_KEY_H
 #define NODE_CLI_COMMANDS_KEY_H
 
@@ -9,28 +10,29 @@
 #include "node/cli/agent/trust.h"
 #include "node/cli/command_line.h"
 
-// Each runs one `key ...` and returns a command_status.
+// Each function runs one `key` subcommand and returns a command_status.
 int key_request(const struct command_line *line); // key_grant.c
 int key_grant(const struct command_line *line);   // key_grant.c
 int key_revoke(const struct command_line *line);  // key_revoke.c
 
-// The operator of this name, or whose id begins so; of several one name the one that is not revoked. NULL:
-// none.
+// Finds an operator by name or id prefix, preferring one that is not revoked. Returns NULL if there is no
+// match.
 const struct authority_log_operator *key_find_operator(const struct trust *trust, const char *text);
 
-// The root key at work: signs entries that follow the authority log a person has verified.
+// A loaded root key, used to sign entries that extend the verified authority log.
 struct key_root {
     struct keystore_key key;
-    uint64_t number; // of the last entry: of the log, then of what was signed here
+    uint64_t number; // number of the last entry, including entries signed here
     struct hash previous;
 };
 
-// --root FILE, else root.key among the keys of this person. A command_status, said on stderr.
+// Loads the root key from --root FILE, or else from root.key in the user's key directory. Prints errors to
+// stderr and returns a command_status.
 int key_root_open(const struct command_line *line, const struct trust *trust,
                   struct key_root *ret_root) WARN_UNUSED;
-void key_root_close(struct key_root *root); // wipes it; safe on a zeroed one
+void key_root_close(struct key_root *root); // wipes the key; safe on a zeroed struct
 
-// Gives the entry its place after the last one, signs it and appends the envelope.
+// Chains `entry` to the previous entry, signs it and appends the envelope to `out`.
 void key_root_sign(struct key_root *root, struct authority_entry *entry, struct buffer *out);
 
 #endif

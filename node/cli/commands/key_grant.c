@@ -1,4 +1,4 @@
-// `key request`, `key grant`: somebody becomes an operator, or what one may do and for how long is changed.
+// `key request` and `key grant`: add an operator, or change an operator's permissions and expiry.
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -20,11 +20,13 @@
 
 enum { KEY_REQUEST_ROOM = 320 };
 
-// What a new operator hands to the holder of the root key: one line, and nothing secret in it.
+// The request that a new operator gives to the holder of the root key. It is one line and contains no
+// secrets:
 //
 //   katydid-request-1 NAME FLEET KEY CHECK
-// FLEET and KEY are 64 digits, CHECK is the beginning of a hash over the rest, against slips in copying. Who
-// might have changed it on its way is found out by comparing the id that both commands show.
+//
+// FLEET and KEY are 64 hex digits. CHECK is a truncated hash of the other fields and catches copying errors.
+// To detect tampering, the two users compare the key id that both commands print.
 struct key_request {
     char name[NAME_ROOM];
     struct fleet_id fleet;
@@ -33,7 +35,7 @@ struct key_request {
 
 #define WORD "katydid-request-1"
 
-static struct print_text check_of(const struct key_request *request)
+static struct print_text checksum_of(const struct key_request *request)
 {
     struct hasher hasher;
     hasher_start(&hasher, WORD);
@@ -48,10 +50,10 @@ static void key_request_print(const struct key_request *request, char ret_text[K
 {
     snprintf(ret_text, KEY_REQUEST_ROOM, "%s %s %.64s %.64s %.8s", WORD, request->name,
              print_hex(&request->fleet, HASH_SIZE).text, print_hex(&request->key, PUBLIC_KEY_SIZE).text,
-             check_of(request).text);
+             checksum_of(request).text);
 }
 
-// False: it is none, or not whole.
+// Parses a request line. Returns false if it is malformed or incomplete.
 static bool key_request_parse(const char *text, struct key_request *ret_request)
 {
     char word[20], name[NAME_ROOM + 1], fleet[2 * HASH_SIZE + 1], key[2 * PUBLIC_KEY_SIZE + 1], check[9];
@@ -62,7 +64,7 @@ static bool key_request_parse(const char *text, struct key_request *ret_request)
         !hex_decode(key, request.key.b, PUBLIC_KEY_SIZE))
         return false;
     memcpy(request.name, name, strlen(name) + 1);
-    if (strcmp(check, check_of(&request).text) != 0)
+    if (strcmp(check, checksum_of(&request).text) != 0)
         return false;
     *ret_request = request;
     return true;
@@ -76,12 +78,12 @@ static int load_fleet(const struct command_line *line, struct fleet_id *ret_flee
     if (status == COMMAND_DONE)
         *ret_fleet = pin.fleet;
     else
-        print_notice("a key is made for one fleet: type this on one of its nodes, or name one with --dir");
+        print_notice("a key belongs to one fleet: run this on one of its nodes, or select a node with --dir");
     return status;
 }
 
-// Among the keys of this person, where commands look for it, or where --out says.
-static int save(const struct command_line *line, const struct keystore_key *key, char **ret_path)
+// Saves the new key to --out, or else to the user's key directory, where commands look for it.
+static int save_key(const struct command_line *line, const struct keystore_key *key, char **ret_path)
 {
     const char *out = command_line_find(line, "out");
     char *passphrase = NULL, *keys = place_keys(line, &key->fleet);
@@ -96,7 +98,7 @@ static int save(const struct command_line *line, const struct keystore_key *key,
     return status;
 }
 
-static void print_made(const struct command_line *line, const struct keystore_key *key, const char *path)
+static void print_request(const struct command_line *line, const struct keystore_key *key, const char *path)
 {
     struct key_request request = {.fleet = key->fleet, .key = key->public_key};
     const struct node_id id = node_id_of(&key->public_key);
@@ -110,8 +112,8 @@ static void print_made(const struct command_line *line, const struct keystore_ke
         return;
     }
     print_line("%s", text);
-    print_notice("your key %.8s is in %s and stays there; give the line above, which is no secret, to the "
-                 "holder of the root key, who types `katydid key grant FILE` and sees %.8s too",
+    print_notice("your key %.8s is saved in %s; send the line above, which is not secret, to the holder of "
+                 "the root key, who runs `katydid key grant FILE` and should also see %.8s",
                  hex.text, path, hex.text);
 }
 
@@ -121,21 +123,21 @@ int key_request(const struct command_line *line)
     CLEANUP(keystore_wipe) struct keystore_key key = {0};
     AUTO_FREE char *path = NULL;
     if (!name_is_valid(bytes_of_text(name)))
-        return print_usage("`%.80s` is no name of an operator", name);
+        return print_usage("`%.80s` is not a valid operator name", name);
     keystore_generate(KEYSTORE_OPERATOR, name, &key);
     RETURN_IF_ERROR(load_fleet(line, &key.fleet));
-    RETURN_IF_ERROR(save(line, &key, &path));
-    print_made(line, &key, path);
+    RETURN_IF_ERROR(save_key(line, &key, &path));
+    print_request(line, &key, path);
     return COMMAND_DONE;
 }
 
-// ---- grant: whom ----
+// ---- grant: selecting the operator ----
 
 struct granting {
     struct session session;
-    struct arena arena; // of the lists
+    struct arena arena; // backs the scope's lists
     struct authority_entry entry;
-    const struct authority_log_grant *before; // NULL: no operator yet
+    const struct authority_log_grant *before; // the operator's current grant, or NULL for a new operator
 };
 
 static int read_request(const char *path, struct key_request *ret_request)
@@ -148,29 +150,29 @@ static int read_request(const char *path, struct key_request *ret_request)
     bool is_read = fgets(text, sizeof text, file) && key_request_parse(text, ret_request);
     if (!is_stdin)
         fclose(file);
-    return is_read ? COMMAND_DONE
-                   : print_failure("%s: no request, or not all of it; `katydid key request NAME` prints one",
-                                   path);
+    return is_read
+               ? COMMAND_DONE
+               : print_failure("%s: not a complete key request; `katydid key request NAME` prints one", path);
 }
 
-static int take_request(struct granting *granting, const char *path)
+static int use_request(struct granting *granting, const char *path)
 {
     struct key_request request;
     const struct trust *trust = &granting->session.trust;
     RETURN_IF_ERROR(read_request(path, &request));
     if (!hash_equal(&request.fleet.hash, &trust->log.fleet.hash))
-        return print_failure("%s asks for another fleet than this one", path);
+        return print_failure("%s is a request for another fleet", path);
     const struct authority_log_operator *same = key_find_operator(trust, request.name);
     if (same && !same->is_revoked && memcmp(&same->key, &request.key, sizeof same->key) != 0)
-        return print_failure("there is an operator %s already; revoke the old key first, or let the request "
-                             "have another name",
-                             request.name);
+        return print_failure(
+            "operator %s already exists; revoke the old key first, or use another name in the request",
+            request.name);
     memcpy(granting->entry.operator_.name, request.name, NAME_ROOM);
     granting->entry.operator_.key = request.key;
     return COMMAND_DONE;
 }
 
-static int take_operator(struct granting *granting, const char *name)
+static int use_operator(struct granting *granting, const char *name)
 {
     const struct authority_log_operator *operator_ = key_find_operator(&granting->session.trust, name);
     if (!operator_)
@@ -182,31 +184,31 @@ static int take_operator(struct granting *granting, const char *name)
     return COMMAND_DONE;
 }
 
-static int take_whom(const struct command_line *line, struct granting *granting)
+static int select_operator(const struct command_line *line, struct granting *granting)
 {
-    const char *whom = command_line_argument(line, 1);
-    bool is_request = strcmp(whom, "-") == 0 || access(whom, F_OK) == 0;
-    RETURN_IF_ERROR(is_request ? take_request(granting, whom) : take_operator(granting, whom));
+    const char *target = command_line_argument(line, 1);
+    bool is_request = strcmp(target, "-") == 0 || access(target, F_OK) == 0;
+    RETURN_IF_ERROR(is_request ? use_request(granting, target) : use_operator(granting, target));
     const struct node_id id = node_id_of(&granting->entry.operator_.key);
     const struct authority_log_operator *known =
         authority_log_find_operator(&granting->session.trust.log, &id);
     if (known && known->is_revoked)
-        return print_failure(
-            "the key of %s was revoked, for good; a new one begins with `katydid key request "
-            "%s` on their machine",
-            known->name, known->name);
+        return print_failure("the key of %s was permanently revoked; create a new one with `katydid key "
+                             "request %s` on their machine",
+                             known->name, known->name);
     granting->before = known ? &known->grants[known->grant_count - 1] : NULL;
     return COMMAND_DONE;
 }
 
-// ---- what ----
+// ---- grant: scope and expiry ----
 
 struct words {
     const char *const *items;
     size_t count;
 };
 
-// Values of a repeatable option; without it what there was before, or "*".
+// Reads the values of a repeatable option into `words`. If the option is absent, keeps the existing values or
+// defaults to "*".
 static int read_words(const struct command_line *line, const char *option, struct arena *arena,
                       struct words *words)
 {
@@ -221,11 +223,11 @@ static int read_words(const struct command_line *line, const char *option, struc
     if (!count)
         return COMMAND_DONE;
     arena->ceiling = SIZE_MAX;
-    const char **items = arena_take(arena, count, sizeof *items);
+    const char **items = arena_alloc(arena, count, sizeof *items);
     for (size_t i = 0; i < count; i++) {
         items[i] = command_line_find_nth(line, option, i);
         if (strcmp(items[i], "*") != 0 && !name_is_valid(bytes_of_text(items[i])))
-            return print_usage("--%s `%.80s` is no name", option, items[i]);
+            return print_usage("--%s `%.80s` is not a valid name", option, items[i]);
     }
     *words = (struct words){items, count};
     return COMMAND_DONE;
@@ -239,7 +241,8 @@ static int check_actions(const struct words *actions)
         for (size_t k = 0; k < COUNT_OF(KNOWN); k++)
             is_known = is_known || strcmp(actions->items[i], KNOWN[k]) == 0;
         if (!is_known)
-            return print_usage("--action `%.80s`: write define, pause, trigger or invite", actions->items[i]);
+            return print_usage("--action `%.80s`: expected define, pause, trigger or invite",
+                               actions->items[i]);
     }
     return COMMAND_DONE;
 }
@@ -253,7 +256,7 @@ static int read_expires(const struct command_line *line, int64_t *ret_ms)
     return COMMAND_DONE;
 }
 
-static int take_scope(const struct command_line *line, struct granting *granting)
+static int read_scope(const struct command_line *line, struct granting *granting)
 {
     struct scope *scope = &granting->entry.operator_.scope;
     if (granting->before) {
@@ -275,7 +278,7 @@ static int take_scope(const struct command_line *line, struct granting *granting
     return read_expires(line, &granting->entry.operator_.not_after_ms);
 }
 
-// ---- done ----
+// ---- grant: signing and output ----
 
 static void print_granted(const struct command_line *line, const struct granting *granting)
 {
@@ -291,14 +294,13 @@ static void print_granted(const struct command_line *line, const struct granting
     if (granting->before)
         print_line("operator %s (%.8s): changed; `katydid key list` shows it", name, hex.text);
     else
-        print_line("operator %s (%.8s) may sign now; nothing has to be sent back. Let them read you the id "
-                   "that `key request` showed: it must be %.8s",
+        print_line("operator %s (%.8s) may sign now; nothing has to be sent back. Ask them for the id that "
+                   "`key request` showed: it must be %.8s",
                    name, hex.text, hex.text);
     if (end_ms)
-        print_line(
-            "the term ends %s; jobs that only %s signed stop then, unless somebody takes them over with "
-            "`katydid key revoke %s --adopt`",
-            print_relative(end_ms, clock_wall_ms()).text, name, name);
+        print_line("the key expires %s; jobs signed only by %s stop then, unless another operator adopts "
+                   "them with `katydid key revoke %s --adopt`",
+                   print_relative(end_ms, clock_wall_ms()).text, name, name);
 }
 
 static void granting_close(struct granting *granting)
@@ -312,8 +314,8 @@ int key_grant(const struct command_line *line)
     CLEANUP(granting_close) struct granting granting = {.entry.change = AUTHORITY_OPERATOR};
     CLEANUP(key_root_close) struct key_root root = {0};
     RETURN_IF_ERROR(session_open(line, &granting.session));
-    RETURN_IF_ERROR(take_whom(line, &granting));
-    RETURN_IF_ERROR(take_scope(line, &granting));
+    RETURN_IF_ERROR(select_operator(line, &granting));
+    RETURN_IF_ERROR(read_scope(line, &granting));
     RETURN_IF_ERROR(key_root_open(line, &granting.session.trust, &root));
     key_root_sign(&root, &granting.entry, session_add(&granting.session));
     RETURN_IF_ERROR(session_put(&granting.session));

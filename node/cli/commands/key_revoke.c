@@ -1,5 +1,5 @@
-// key_revoke.c - `key revoke`: nothing an operator's key signs counts any more; --adopt signs their jobs
-// anew.
+// key_revoke.c - `key revoke`: invalidates an operator's key. With --adopt, first re-signs that operator's
+// jobs with the caller's key.
 #include <stdlib.h>
 #include <string.h>
 
@@ -12,16 +12,17 @@
 #include "node/io/clock.h"
 #include "proto/typo.h"
 
-// ---- what stays ----
+// ---- records that stay valid ----
 
-// What the agent has of that key at this moment is named in the entry and stays; everything else that key
-// signed, whatever date it bears, is void from now on. So nothing jumps back to an older version, and nothing
-// that was deleted or stopped comes to life. Orders, events and invites nobody used are not named.
+// The records of a revoked key that stay valid. The revocation entry lists those that the agent currently
+// holds; anything else signed by the key is void, whatever its timestamp. This keeps jobs from reverting to
+// older versions and keeps deleted or paused jobs from restarting. Run requests, events and unused invites
+// are not listed.
 struct revocation {
     struct record_prefix *keep; // owned
     size_t keep_count, keep_capacity;
-    size_t stop_count; // deletes, pauses and resumes among them
-    json_t *machines;  // owned: names of those that this key let in
+    size_t stop_count; // number of deletions, pauses and resumes in `keep`
+    json_t *machines;  // owned: names of the nodes that this key admitted
 };
 
 static void add_machine(struct revocation *revocation, struct bytes body)
@@ -32,9 +33,10 @@ static void add_machine(struct revocation *revocation, struct bytes body)
         json_array_append_new(revocation->machines, document_text(admission.name));
 }
 
-// The id, then the envelope. An agent that lies here can void what was good or keep what was not: it could
-// have done so with the records themselves, and none of them runs anything.
-static bool take(struct revocation *revocation, struct bytes record)
+// Adds a record (its id followed by its envelope) to the keep list. Returns false if it is malformed. The
+// record is not verified: a malicious agent could equally withhold or replay the records themselves, and none
+// of them starts a run.
+static bool keep_record(struct revocation *revocation, struct bytes record)
 {
     struct envelope envelope;
     if (record.size < HASH_SIZE ||
@@ -48,7 +50,7 @@ static bool take(struct revocation *revocation, struct bytes record)
     return true;
 }
 
-// Asks the agent what counts of this key.
+// Fetches from the agent the records signed by key `id` that are currently in effect.
 static int revocation_gather(struct client *client, const struct node_id *id, struct revocation *revocation)
 {
     struct control_reply reply;
@@ -56,10 +58,11 @@ static int revocation_gather(struct client *client, const struct node_id *id, st
     bool is_readable = true;
     client_send(client, &(struct control_request){.kind = CONTROL_SIGNED, .run = hex.text});
     while (client_next(client, CONTROL_REPLY_RECORD, &reply))
-        is_readable = take(revocation, reply.is.record) && is_readable;
+        is_readable = keep_record(revocation, reply.is.record) && is_readable;
     int status = client_end(client);
     return status == COMMAND_DONE && !is_readable
-               ? print_failure("the agent's answer cannot be read; are agent and command of one version?")
+               ? print_failure("cannot parse the agent's reply; check that the agent and this command are "
+                               "the same version")
                : status;
 }
 
@@ -81,7 +84,7 @@ static int revocation_put(const struct revocation *revocation, const struct publ
     return session_put(session);
 }
 
-// ---- whom ----
+// ---- selecting the key ----
 
 struct revoking {
     struct session session;
@@ -89,17 +92,17 @@ struct revoking {
     struct node_id id;
     struct public_key key;
     char name[NAME_ROOM];
-    bool is_root;    // a root key, not an operator's
-    bool is_revoked; // already
+    bool is_root;    // the key is a root key, not an operator key
+    bool is_revoked; // the key was already revoked
     bool adopts;
-    json_t *jobs; // signed by this key and in force
+    json_t *jobs; // names of the jobs whose current definition this key signed
     struct revocation revocation;
 };
 
 #define ROOT_NAME "root-key"
 
-// The root key that does not sign this.
-static int take_root(struct revoking *revoking)
+// Selects for revocation the root key other than the one that signs the revocation.
+static int select_root(struct revoking *revoking)
 {
     const struct genesis *genesis = &revoking->session.trust.log.genesis;
     for (size_t i = 0; i < genesis->root_key_count; i++) {
@@ -114,7 +117,7 @@ static int take_root(struct revoking *revoking)
         strcpy(revoking->name, ROOT_NAME);
         return COMMAND_DONE;
     }
-    return print_failure("this fleet has no root key but the one that would have to sign this");
+    return print_failure("this fleet has only one root key, and it cannot revoke itself");
 }
 
 static int refuse_unknown(const struct authority_log *log, const char *name)
@@ -126,13 +129,13 @@ static int refuse_unknown(const struct authority_log *log, const char *name)
                         typo_hint(&typo, "`katydid key list` shows them").text);
 }
 
-static int take_whom(const struct command_line *line, struct revoking *revoking)
+static int select_key(const struct command_line *line, struct revoking *revoking)
 {
     const char *name = command_line_argument(line, 1);
     const struct authority_log_operator *operator_ = key_find_operator(&revoking->session.trust, name);
     if (!operator_ && strcmp(name, ROOT_NAME) == 0) {
         RETURN_IF_ERROR(key_root_open(line, &revoking->session.trust, &revoking->root));
-        return take_root(revoking);
+        return select_root(revoking);
     }
     if (!operator_)
         return refuse_unknown(&revoking->session.trust.log, name);
@@ -143,7 +146,7 @@ static int take_whom(const struct command_line *line, struct revoking *revoking)
     return COMMAND_DONE;
 }
 
-// ---- their jobs ----
+// ---- the operator's jobs ----
 
 static int adopt(struct revoking *revoking, const struct job_view *view)
 {
@@ -152,12 +155,12 @@ static int adopt(struct revoking *revoking, const struct job_view *view)
     struct job_change_base base;
     RETURN_IF_ERROR(sign_check(signer, SCOPE_DEFINE, definition.namespace_name, definition.user));
     job_view_base(&revoking->session.trust, view, &base);
-    job_change_follow(&definition, &base, sign_stamp(signer));
+    job_change_set_next(&definition, &base, sign_stamp(signer));
     sign_definition(signer, &definition, session_add(&revoking->session));
     return COMMAND_DONE;
 }
 
-static int visit(void *context, const struct job_view *view)
+static int visit_job(void *context, const struct job_view *view)
 {
     struct revoking *revoking = context;
     if (!node_id_equal(&view->signed_.signer_id, &revoking->id))
@@ -166,20 +169,21 @@ static int visit(void *context, const struct job_view *view)
     return revoking->adopts ? adopt(revoking, view) : COMMAND_DONE;
 }
 
-// Before the revocation, so that no job stands still in between.
-static int take_jobs(const struct command_line *line, struct revoking *revoking)
+// Lists the jobs signed by the key and, with --adopt, re-signs them. Runs before the revocation so that no
+// job is suspended in between.
+static int collect_jobs(const struct command_line *line, struct revoking *revoking)
 {
     struct session *session = &revoking->session;
     if (revoking->adopts)
         RETURN_IF_ERROR(sign_open(line, &session->client, &session->trust, &session->signer));
     if (revoking->adopts && node_id_equal(&session->signer.operator_->id, &revoking->id))
-        return print_failure("--adopt signs with your own key, and that is the one to revoke; name another "
-                             "with --operator FILE");
-    RETURN_IF_ERROR(job_view_each(&session->client, &session->trust, visit, revoking));
+        return print_failure("--adopt signs with your own key, which is the one being revoked; choose "
+                             "another with --operator FILE");
+    RETURN_IF_ERROR(job_view_each(&session->client, &session->trust, visit_job, revoking));
     return session_put(session);
 }
 
-// ---- done ----
+// ---- output ----
 
 static void print_names(const char *title, const json_t *names, const char *after)
 {
@@ -209,23 +213,22 @@ static void print_revoked(const struct command_line *line, const struct revoking
                                  revoking->jobs, "adopted", revoking->adopts, "machines", machines));
         return;
     }
-    print_line("the key of %s (%.8s) is revoked: nothing it signs counts any more, whatever date it bears",
+    print_line("the key of %s (%.8s) is revoked: its signatures are no longer accepted, whatever their date",
                revoking->name, id.text);
     if (revoking->adopts)
-        print_names("adopted", revoking->jobs, ": signed by you now, and they go on");
+        print_names("adopted", revoking->jobs, ": now signed by you, and they keep running");
     else
         print_names("stopped", revoking->jobs, "");
     if (!revoking->adopts && json_array_size(revoking->jobs))
-        print_line("          read one with `katydid show JOB`; `katydid key revoke %.8s --adopt` signs them "
-                   "all as yours, and they go on",
+        print_line("          read one with `katydid show JOB`; `katydid key revoke %.8s --adopt` re-signs "
+                   "them all with your key, so they run again",
                    id.text);
-    print_names("let in", machines, ": they stay; `katydid members` shows them");
+    print_names("admitted", machines, ": they remain in the fleet; see `katydid members`");
     if (revoking->revocation.stop_count)
-        print_line("kept      what it had paused, resumed or deleted until now");
+        print_line("kept      its existing pauses, resumes and deletions");
     if (!has_others(revoking))
-        print_notice(
-            "nobody may sign now: `katydid key request NAME --out FILE` makes a new key, `katydid key "
-            "grant` lets it sign, and `--operator FILE` signs with it");
+        print_notice("no operator is left: create a key with `katydid key request NAME --out FILE`, "
+                     "authorize it with `katydid key grant`, and sign with `--operator FILE`");
 }
 
 static int revoke(const struct command_line *line, struct revoking *revoking)
@@ -233,13 +236,13 @@ static int revoke(const struct command_line *line, struct revoking *revoking)
     struct session *session = &revoking->session;
     revoking->adopts = command_line_has(line, "adopt");
     RETURN_IF_ERROR(session_open(line, session));
-    RETURN_IF_ERROR(take_whom(line, revoking));
+    RETURN_IF_ERROR(select_key(line, revoking));
     if (revoking->is_revoked && !revoking->adopts)
-        return print_failure("the key of %s is revoked already", revoking->name);
+        return print_failure("the key of %s is already revoked", revoking->name);
     if (!revoking->is_revoked && !revoking->is_root)
         RETURN_IF_ERROR(key_root_open(line, &session->trust, &revoking->root));
     if (!revoking->is_root)
-        RETURN_IF_ERROR(take_jobs(line, revoking));
+        RETURN_IF_ERROR(collect_jobs(line, revoking));
     if (!revoking->is_revoked)
         RETURN_IF_ERROR(revocation_gather(&session->client, &revoking->id, &revoking->revocation));
     if (!revoking->is_revoked)

@@ -1,4 +1,4 @@
-// `label`: an operator gives a node other labels; jobs follow them.
+// the `label` command: changes a node's labels and reports which jobs gain or lose that node.
 #include <string.h>
 
 #include "node/cli/agent/nodes.h"
@@ -11,7 +11,7 @@ struct labelling {
     size_t count;
 };
 
-static struct label *find(struct labelling *labelling, const char *key)
+static struct label *find_label(struct labelling *labelling, const char *key)
 {
     for (size_t i = 0; i < labelling->count; i++)
         if (strcmp(labelling->items[i].key, key) == 0)
@@ -19,17 +19,17 @@ static struct label *find(struct labelling *labelling, const char *key)
     return NULL;
 }
 
-static int drop(struct labelling *labelling, const struct directory_node *node, const char *key)
+static int drop_label(struct labelling *labelling, const struct directory_node *node, const char *key)
 {
-    struct label *label = find(labelling, key);
+    struct label *label = find_label(labelling, key);
     if (!label)
         return print_failure("%s has no label %s", node->name, key);
     *label = labelling->items[--labelling->count];
     return COMMAND_DONE;
 }
 
-// K=V or K-.
-static int change(struct labelling *labelling, const struct directory_node *node, const char *text)
+// Applies one argument: KEY=VALUE sets a label and KEY- removes it.
+static int change_label(struct labelling *labelling, const struct directory_node *node, const char *text)
 {
     struct label changed = {"", ""};
     const char *equals = strchr(text, '=');
@@ -37,12 +37,12 @@ static int change(struct labelling *labelling, const struct directory_node *node
     bool is_drop = !equals && size && text[size] == '-';
     if ((!equals && !is_drop) || !name_is_valid(bytes_of(text, size)) ||
         (equals && !name_is_text(bytes_of_text(equals + 1), LIMIT_LABEL_VALUE_SIZE_MAX)))
-        return print_usage("%s: write NAME=VALUE, or NAME- to take a label away", text);
+        return print_usage("%s: expected NAME=VALUE, or NAME- to remove a label", text);
     memcpy(changed.key, text, size);
     if (is_drop)
-        return drop(labelling, node, changed.key);
+        return drop_label(labelling, node, changed.key);
     memcpy(changed.value, equals + 1, strlen(equals + 1));
-    struct label *label = find(labelling, changed.key);
+    struct label *label = find_label(labelling, changed.key);
     if (!label)
         label = &labelling->items[labelling->count++];
     *label = changed;
@@ -55,9 +55,9 @@ static int change_all(const struct command_line *line, const struct directory_no
     for (size_t i = 0; i < node->labels.count; i++)
         labelling->items[labelling->count++] = node->labels.items[i];
     for (size_t i = 1; command_line_argument(line, i); i++)
-        RETURN_IF_ERROR(change(labelling, node, command_line_argument(line, i)));
+        RETURN_IF_ERROR(change_label(labelling, node, command_line_argument(line, i)));
     if (labelling->count > LIMIT_LABEL_COUNT_MAX)
-        return print_failure("%s would have %zu labels; %d are possible", node->name, labelling->count,
+        return print_failure("%s would have %zu labels; the limit is %d", node->name, labelling->count,
                              LIMIT_LABEL_COUNT_MAX);
     return COMMAND_DONE;
 }
@@ -74,18 +74,18 @@ static void print_labels(const struct command_line *line, const char *name, cons
         print_line("  %s=%s", labels->items[i].key, labels->items[i].value);
 }
 
-struct moving { // jobs, with the labels of a node
+struct relabel { // a node and its new labels
     const struct directory_node *node;
     const struct labels *after;
 };
 
-static int tell_of_job(void *context, const struct job_view *view)
+static int report_job(void *context, const struct job_view *view)
 {
-    const struct moving *moving = context;
+    const struct relabel *relabel = context;
     const struct definition *definition = &view->signed_.definition;
-    bool is_in = labels_cover(moving->after, &definition->where);
-    if (is_in != labels_cover(&moving->node->labels, &definition->where) &&
-        definition_allows_name(definition, moving->node->name))
+    bool is_in = labels_cover(relabel->after, &definition->where);
+    if (is_in != labels_cover(&relabel->node->labels, &definition->where) &&
+        definition_allows_name(definition, relabel->node->name))
         print_notice("%s may %s", name_short_job(view->job), is_in ? "run there now" : "no longer run there");
     return COMMAND_DONE;
 }
@@ -106,7 +106,7 @@ static int label(const struct command_line *line, struct session *session)
     nodes_sign(session, &record, session_add(session));
     RETURN_IF_ERROR(session_put(session));
     print_labels(line, node->name, &labels);
-    return job_view_each(&session->client, &session->trust, tell_of_job, &(struct moving){node, &labels});
+    return job_view_each(&session->client, &session->trust, report_job, &(struct relabel){node, &labels});
 }
 
 int commands_label(const struct command_line *line)

@@ -1,4 +1,4 @@
-// `drain`, `leave`: this node hands over what it owns, for a while or for good.
+// the `drain` and `leave` commands: hand this node's jobs over to other nodes, temporarily or permanently.
 #include "node/cli/commands/leave.h"
 
 #include <dirent.h>
@@ -20,7 +20,7 @@
 #include "node/io/runner/disk/agent_dir.h"
 
 enum {
-    ERASE_WAIT_MS = 30000, // for the agent to end
+    ERASE_WAIT_MS = 30000, // how long to wait for the agent to exit
     FOLDER_DEPTH_MAX = 16,
 };
 
@@ -34,8 +34,8 @@ static int find_own_name(struct client *client, char ret_name[NAME_ROOM])
     return COMMAND_DONE;
 }
 
-// Owners of all jobs: {"name": "node"}.
-static json_t *take_owners(struct client *client)
+// Returns a JSON object that maps each job's name to its owner.
+static json_t *fetch_owners(struct client *client)
 {
     struct control_reply reply;
     json_t *owners = json_object();
@@ -45,7 +45,7 @@ static json_t *take_owners(struct client *client)
     return owners;
 }
 
-// What this node owned before and somebody else owns now.
+// Returns a JSON array of the jobs that moved from this node to another.
 static json_t *compare_owners(json_t *before, json_t *after, const char *own_name)
 {
     json_t *moved = json_array(), *owner;
@@ -82,12 +82,12 @@ static int drain(const struct command_line *line, struct client *client)
     RETURN_IF_ERROR(find_own_name(client, own_name));
     struct control_request request = {
         .kind = CONTROL_DRAIN, .undo = command_line_has(line, "undo"), .now = command_line_has(line, "now")};
-    json_auto_t *before = take_owners(client);
-    client->waits_for_ever = true; // until what runs here has ended
-    if (client_tell(client, &request) != COMMAND_DONE)
+    json_auto_t *before = fetch_owners(client);
+    client->no_timeout = true; // draining waits for local runs to finish
+    if (client_execute(client, &request) != COMMAND_DONE)
         return client_end(client);
     AUTO_FREE char *text = base_copy_text(client->end.text);
-    json_auto_t *after = take_owners(client), *moved = compare_owners(before, after, own_name);
+    json_auto_t *after = fetch_owners(client), *moved = compare_owners(before, after, own_name);
     print_moved(line, text, moved);
     return COMMAND_DONE;
 }
@@ -96,7 +96,7 @@ int commands_drain(const struct command_line *line)
 {
     CLEANUP(client_close) struct client client = {0};
     if (command_line_has(line, "undo") && command_line_has(line, "now"))
-        return print_usage("--undo and --now together; choose one");
+        return print_usage("--undo cannot be combined with --now");
     RETURN_IF_ERROR(client_open(line, &client));
     return drain(line, &client);
 }
@@ -105,7 +105,7 @@ int commands_drain(const struct command_line *line)
 
 static int remove_folder(int parent, const char *name, int depth);
 
-// A file, a link itself, or a folder with all that is in it. 0 or -errno.
+// Removes a file, a symlink (not its target) or a directory tree. Returns 0 or -errno.
 static int remove_entry(int parent, const char *name, int depth)
 {
     if (unlinkat(parent, name, 0) == 0 || errno == ENOENT)
@@ -115,8 +115,8 @@ static int remove_entry(int parent, const char *name, int depth)
     return depth < FOLDER_DEPTH_MAX ? remove_folder(parent, name, depth) : -ELOOP;
 }
 
-// Each folder is entered by its descriptor and never through a link: part of them belongs to the network
-// process, who might put another in its place while root erases.
+// Removes a directory tree. Opens each directory by descriptor and never follows symlinks, because the
+// network process owns part of the tree and could swap in a symlink while root is erasing it.
 static int remove_folder(int parent, const char *name, int depth)
 {
     int error = 0, descriptor = openat(parent, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
@@ -130,7 +130,8 @@ static int remove_folder(int parent, const char *name, int depth)
     return !error && unlinkat(parent, name, AT_REMOVEDIR) != 0 ? -errno : error;
 }
 
-// Only what an agent has made, so that a wrong --dir costs nothing else.
+// Erases a data directory. Removes only entries that an agent creates, so a wrong --dir destroys nothing
+// else.
 static int erase(const char *directory)
 {
     static const char *const PARTS[] = {"net", "runner", "control", "pin", "lock"};
@@ -144,12 +145,13 @@ static int erase(const char *directory)
         close(descriptor);
     if (error)
         return print_failure("not everything in %s could be erased", directory);
-    rmdir(directory); // stays when somebody put something beside it
+    rmdir(directory); // fails harmlessly if other files remain
     return COMMAND_DONE;
 }
 
-// The lock is free once the agent has ended; only then is it noted that the node has left.
-static int wait_for_end(const char *directory, bool is_erased)
+// Waits for the agent to exit and release its lock, checks that it recorded leaving the fleet, and erases the
+// directory if `is_erased`.
+static int wait_for_exit(const char *directory, bool is_erased)
 {
     uint64_t start_ms = clock_now_ms();
     for (;;) {
@@ -157,7 +159,8 @@ static int wait_for_end(const char *directory, bool is_erased)
         int outcome = agent_dir_open(&dir, directory), status = COMMAND_DONE;
         bool is_late = clock_now_ms() - start_ms > ERASE_WAIT_MS;
         if (outcome == 0 && !agent_dir_has_left(&dir))
-            status = print_failure("the agent died before it noted that it left; start it and leave again");
+            status = print_failure(
+                "the agent died before it recorded leaving; start it and run `katydid leave` again");
         else if (outcome == 0)
             status = is_erased ? erase(directory) : COMMAND_DONE;
         else if (is_erased && (outcome != AGENT_DIR_LOCKED || is_late))
@@ -169,7 +172,7 @@ static int wait_for_end(const char *directory, bool is_erased)
     }
 }
 
-// Nobody has to be told any more, and no agent would start there.
+// Returns true if the node in `directory` has already left its fleet and its agent is not running.
 static bool has_left(const char *directory)
 {
     struct agent_dir dir;
@@ -178,50 +181,52 @@ static bool has_left(const char *directory)
     return is_left;
 }
 
-static int tell_fleet(struct client *client, bool is_erased)
+static int notify_fleet(struct client *client, bool is_erased)
 {
-    int error = agent_dir_ask_to_leave(client->directory);
+    int error = agent_dir_request_leave(client->directory);
     if (error)
-        return print_failure("%s/runner: %s; run it as the user whose agent it is", client->directory,
+        return print_failure("%s/runner: %s; run this as the agent's user", client->directory,
                              strerror(-error));
-    client->awaited = "the others to have what is kept here; once they were told, Ctrl-C does not stop it";
-    if (client_tell(client, &(struct control_request){.kind = CONTROL_LEAVE, .erase = is_erased}) !=
+    client->awaited =
+        "other nodes to copy this node's records; once they are notified, Ctrl-C does not cancel";
+    if (client_execute(client, &(struct control_request){.kind = CONTROL_LEAVE, .erase = is_erased}) !=
         COMMAND_DONE)
-        agent_dir_take_back_leave(client->directory);
+        agent_dir_cancel_leave(client->directory);
     return client_end(client);
 }
 
-// Tells the fleet, ends the agent and notes that the node has left; `is_erased` clears DIR away too. A
-// command_status, said on stderr.
+// Notifies the fleet, stops the agent and records that the node has left. Also erases the directory if
+// `is_erased`. Prints errors to stderr and returns a command_status.
 static int leave(const struct command_line *line, const char *directory, bool is_erased)
 {
     CLEANUP(client_close) struct client client = {0};
     bool had_left = has_left(directory);
     if (had_left && !is_erased)
-        return print_failure("this node left its fleet before; --erase clears its directory away");
+        return print_failure("this node has already left its fleet; use --erase to delete its directory");
     if (!had_left) {
         RETURN_IF_ERROR(client_open(line, &client));
-        RETURN_IF_ERROR(tell_fleet(&client, is_erased));
+        RETURN_IF_ERROR(notify_fleet(&client, is_erased));
     }
-    return wait_for_end(directory, is_erased);
+    return wait_for_exit(directory, is_erased);
 }
 
-// NULL: it cannot be moved, being a mount point for example.
-static char *put_aside(const char *directory)
+// Renames `directory` to DIR.former and returns the new path, or NULL if it cannot be renamed (a mount point,
+// for example).
+static char *move_aside(const char *directory)
 {
     size_t size = strlen(directory);
     while (size > 1 && directory[size - 1] == '/')
         size--;
     char *former = print_new("%.*s.former", (int)size, directory);
     if (access(former, F_OK) == 0)
-        (void)!erase(former); // of a command that was ended halfway
+        (void)!erase(former); // left over from an interrupted command
     if (rename(directory, former) == 0)
         return former;
     free(former);
     return NULL;
 }
 
-bool leave_is_copy(const struct command_line *line, const char *directory, char ret_name[NAME_ROOM])
+bool leave_is_clone(const struct command_line *line, const char *directory, char ret_name[NAME_ROOM])
 {
     struct agent_dir dir;
     struct control_reply reply;
@@ -229,24 +234,24 @@ bool leave_is_copy(const struct command_line *line, const char *directory, char 
     bool runs = agent_dir_open(&dir, directory) == AGENT_DIR_LOCKED;
     agent_dir_close(&dir);
     bool is_copy = runs && client_open(line, &client) == COMMAND_DONE &&
-                   client_ask_self(&client, &reply) == COMMAND_DONE && reply.is.status.is_copy;
+                   client_ask_self(&client, &reply) == COMMAND_DONE && reply.is.status.is_clone;
     if (is_copy)
         snprintf(ret_name, NAME_ROOM, "%.*s", NAME_ROOM - 1, reply.is.status.node_name);
     return is_copy;
 }
 
-int leave_make_room(const struct command_line *line, const char *directory, char **ret_former)
+int leave_clear_dir(const struct command_line *line, const char *directory, char **ret_former)
 {
     struct agent_dir dir;
     int outcome = agent_dir_open(&dir, directory), status = COMMAND_DONE;
-    *ret_former = outcome == 0 ? put_aside(directory) : NULL;
+    *ret_former = outcome == 0 ? move_aside(directory) : NULL;
     if (outcome == 0 && !*ret_former)
         status = erase(directory);
     agent_dir_close(&dir);
     return outcome == AGENT_DIR_LOCKED ? leave(line, directory, true) : status;
 }
 
-void leave_settle(const char *directory, const char *former, bool is_taken)
+void leave_finish(const char *directory, const char *former, bool is_taken)
 {
     if (is_taken) {
         (void)!erase(former);
@@ -255,9 +260,9 @@ void leave_settle(const char *directory, const char *former, bool is_taken)
     if (access(directory, F_OK) == 0)
         (void)!erase(directory);
     if (rename(former, directory) == 0)
-        print_notice("the node that lived in %s is still there", directory);
+        print_notice("the previous node in %s is unchanged", directory);
     else
-        print_notice("the node that lived in %s is in %s now: %s", directory, former, strerror(errno));
+        print_notice("the previous node in %s was moved to %s: %s", directory, former, strerror(errno));
 }
 
 int commands_leave(const struct command_line *line)
@@ -269,7 +274,7 @@ int commands_leave(const struct command_line *line)
     if (command_line_has(line, "json"))
         document_print(json_pack("{s:b, s:b}", "left", true, "erased", is_erased));
     else
-        print_line("left the fleet; this node's agent has ended%s",
+        print_line("left the fleet; this node's agent has stopped%s",
                    is_erased ? "; its directory is erased" : "");
     return COMMAND_DONE;
 }

@@ -1,16 +1,19 @@
-// leave.h - giving up the node that lives at DIR: `leave`, and `join --anew` before it makes another one.
+// leave.h - removes the node in a data directory. Used by `leave`, and by `join --anew` before it creates a
+// new node.
 #ifndef NODE_CLI_COMMANDS_LEAVE_H
 #define NODE_CLI_COMMANDS_LEAVE_H
 
 #include "node/cli/command_line.h"
 #include "proto/name.h"
 
-// Does the agent at DIR say that it is a copy of another node, and of which?
-bool leave_is_copy(const struct command_line *line, const char *directory, char ret_name[NAME_ROOM]);
-// Clears DIR away, whoever lived there: a node whose agent runs leaves first. One that does not run is put
-// beside it, at *ret_former, which is the caller's and to be given to leave_settle; else that is NULL.
-int leave_make_room(const struct command_line *line, const char *directory, char **ret_former) WARN_UNUSED;
-// Somebody else lives at DIR now, or nobody does: then the former node is put back.
-void leave_settle(const char *directory, const char *former, bool is_taken);
+// Returns true if the agent in `directory` reports that it is a clone, and copies the node's name to
+// `ret_name`.
+bool leave_is_clone(const struct command_line *line, const char *directory, char ret_name[NAME_ROOM]);
+// Clears `directory` for a new node. If its agent is running, the node leaves the fleet and is erased.
+// Otherwise the directory is renamed and *ret_former is set to the new path, which the caller must pass to
+// leave_finish() and free. *ret_former is NULL if nothing was renamed.
+int leave_clear_dir(const struct command_line *line, const char *directory, char **ret_former) WARN_UNUSED;
+// Erases the renamed directory `former` if a new node was created (`is_taken`); otherwise moves it back.
+void leave_finish(const char *directory, const char *former, bool is_taken);
 
 #endif

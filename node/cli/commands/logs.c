@@ -1,4 +1,4 @@
-// `logs`: what a run wrote, as it was written, and while it is written.
+// the `logs` command: prints a run's output, and optionally follows it live.
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
@@ -16,24 +16,24 @@ enum {
     CHARACTER_SIZE_MAX = 4,
 };
 
-// The start of a character whose rest comes with the next chunk.
+// The leading bytes of a UTF-8 character that continues in the next chunk.
 struct tail {
     uint8_t bytes[CHARACTER_SIZE_MAX];
     size_t size;
 };
 
-struct shown {
+struct printer {
     bool is_json, is_raw;
-    struct tail tails[3]; // by stream
-    uint64_t next_offset; // in the whole output: a jump means that the middle was left out
-    uint64_t note_offset; // behind that of the last note
+    struct tail tails[3]; // indexed by stream
+    uint64_t next_offset; // expected offset of the next chunk; a gap means that output was dropped
+    uint64_t note_offset; // offset of the last note, plus 1
     bool is_line_open;
     bool has_failed;
-    struct print_text run; // its id, once it has said something
-    bool is_asked_again;
+    struct print_text run; // run id in hex, or "" until the first chunk arrives
+    bool is_reconnected;
 };
 
-// How many bytes at the end could begin a character that is cut off.
+// Returns the number of trailing bytes that form an incomplete UTF-8 character.
 static size_t cut_size(struct bytes text)
 {
     for (size_t size = 1; size < CHARACTER_SIZE_MAX && size <= text.size; size++) {
@@ -47,125 +47,128 @@ static size_t cut_size(struct bytes text)
     return 0;
 }
 
-static void write_out(struct shown *shown, struct bytes text)
+static void write_out(struct printer *printer, struct bytes text)
 {
     if (text.size == 0)
         return;
-    shown->is_line_open = text.data[text.size - 1] != '\n';
-    shown->has_failed = fwrite(text.data, 1, text.size, stdout) != text.size || fflush(stdout) != 0;
+    printer->is_line_open = text.data[text.size - 1] != '\n';
+    printer->has_failed = fwrite(text.data, 1, text.size, stdout) != text.size || fflush(stdout) != 0;
 }
 
-static void print_harmless(struct shown *shown, struct bytes data, uint8_t stream)
+static void print_escaped(struct printer *printer, struct bytes data, uint8_t stream)
 {
-    struct tail *tail = &shown->tails[stream];
-    CLEANUP(buffer_deinit) struct buffer whole = {0}, harmless = {0};
+    struct tail *tail = &printer->tails[stream];
+    CLEANUP(buffer_deinit) struct buffer joined = {0}, escaped = {0};
     enum terminal_colour colour =
         stream == 2 && terminal_has_colour(stdout) ? TERMINAL_YELLOW : TERMINAL_PLAIN;
-    buffer_add(&whole, tail->bytes, tail->size);
-    buffer_add(&whole, data.data, data.size);
-    tail->size = cut_size(buffer_view(&whole));
-    size_t size = whole.size - tail->size;
+    buffer_add(&joined, tail->bytes, tail->size);
+    buffer_add(&joined, data.data, data.size);
+    tail->size = cut_size(buffer_view(&joined));
+    size_t size = joined.size - tail->size;
     if (tail->size)
-        memcpy(tail->bytes, whole.data + size, tail->size);
+        memcpy(tail->bytes, joined.data + size, tail->size);
     if (size)
-        terminal_escape(bytes_of(whole.data, size), TERMINAL_MANY_LINES, &harmless);
+        terminal_escape(bytes_of(joined.data, size), TERMINAL_MANY_LINES, &escaped);
     fputs(terminal_start(colour), stdout);
-    write_out(shown, buffer_view(&harmless));
+    write_out(printer, buffer_view(&escaped));
     fputs(terminal_reset(colour), stdout);
 }
 
-// What is not the command's output but about it: "12 MiB left out".
-static void print_note(struct shown *shown, struct bytes data)
+// Prints a note about the output, such as "12 MiB omitted", to stderr.
+static void print_note(struct printer *printer, struct bytes data)
 {
-    if (shown->is_line_open && !shown->is_raw && isatty(STDOUT_FILENO))
-        write_out(shown, bytes_of_text("\n")); // both end up on one screen
+    if (printer->is_line_open && !printer->is_raw && isatty(STDOUT_FILENO))
+        write_out(printer, bytes_of_text("\n")); // stdout and stderr share the terminal
     print_notice("%.*s", (int)MIN_OF(data.size, (size_t)LIMIT_TEXT_SIZE_MAX), (const char *)data.data);
 }
 
-static void print_output(struct shown *shown, const struct control_log *log)
+static void print_output(struct printer *printer, const struct control_log *log)
 {
-    if (log->offset > shown->next_offset) {
-        struct print_text gap = print_format("%s of output left out here: over the output limit",
-                                             print_size(log->offset - shown->next_offset).text);
-        print_note(shown, bytes_of_text(gap.text));
+    if (log->offset > printer->next_offset) {
+        struct print_text gap = print_format("%s of output omitted here: over the output limit",
+                                             print_size(log->offset - printer->next_offset).text);
+        print_note(printer, bytes_of_text(gap.text));
     }
-    if (shown->is_raw)
-        write_out(shown, log->data);
+    if (printer->is_raw)
+        write_out(printer, log->data);
     else
-        print_harmless(shown, log->data, log->stream);
+        print_escaped(printer, log->data, log->stream);
 }
 
-static void print_chunk(struct shown *shown, const struct control_log *log)
+static void print_chunk(struct printer *printer, const struct control_log *log)
 {
-    if (shown->is_json)
+    if (printer->is_json)
         document_print_line(
             reply_json(&(struct control_reply){.kind = CONTROL_REPLY_LOG, .is.log = *log}, NULL));
     else if (log->stream == 0)
-        print_note(shown, log->data);
+        print_note(printer, log->data);
     else
-        print_output(shown, log);
+        print_output(printer, log);
     if (log->stream)
-        shown->next_offset = log->offset + log->data.size;
+        printer->next_offset = log->offset + log->data.size;
     else
-        shown->note_offset = log->offset + 1;
+        printer->note_offset = log->offset + 1;
 }
 
-// Takes off what was shown before. False: that is all of it.
-static bool keep_new(const struct shown *shown, struct control_log *log)
+// Strips from `log` the bytes that were already printed before a reconnect. Returns false if nothing is left.
+static bool skip_printed(const struct printer *printer, struct control_log *log)
 {
-    if (!shown->is_asked_again)
+    if (!printer->is_reconnected)
         return true;
     if (!log->stream)
-        return log->offset >= shown->note_offset;
-    size_t size = (size_t)MIN_OF(shown->next_offset - MIN_OF(log->offset, shown->next_offset),
+        return log->offset >= printer->note_offset;
+    size_t size = (size_t)MIN_OF(printer->next_offset - MIN_OF(log->offset, printer->next_offset),
                                  (uint64_t)log->data.size);
     log->offset += size;
     log->data = bytes_of(log->data.data + size, log->data.size - size);
     return log->data.size > 0;
 }
 
-// After a restart of the agent the same run is asked for again, from its beginning.
-static bool next_reply(struct client *client, struct shown *shown, struct control_reply *ret_reply)
+// Reads the next reply; returns false at the end. If the agent restarts during --follow, requests the same
+// run again from the start.
+static bool next_reply(struct client *client, struct printer *printer, struct control_reply *ret_reply)
 {
     while (!client_next(client, CONTROL_REPLY_END, ret_reply)) {
-        if (!client->is_cut || !client->waits_for_ever || !shown->run.text[0])
+        if (!client->is_truncated || !client->no_timeout || !printer->run.text[0])
             return false;
-        shown->is_asked_again = true;
-        client_send(client,
-                    &(struct control_request){.kind = CONTROL_LOGS, .run = shown->run.text, .follow = true});
+        printer->is_reconnected = true;
+        client_send(client, &(struct control_request){
+                                .kind = CONTROL_LOGS, .run = printer->run.text, .follow = true});
     }
     if (ret_reply->kind == CONTROL_REPLY_LOG)
-        shown->run = print_hex(&ret_reply->is.log.run, RUN_ID_SIZE);
+        printer->run = print_hex(&ret_reply->is.log.run, RUN_ID_SIZE);
     return true;
 }
 
-// Of a whole nothing is shown: its parts are added.
+// Prints the output of one run. A fan-out run has no output of its own, so its tasks are added to `parts`
+// instead.
 static int follow(const struct command_line *line, struct client *client, const struct run_ref *ref,
                   struct part_rows *parts)
 {
     struct control_reply reply;
-    struct shown shown = {.is_json = command_line_has(line, "json"), .is_raw = command_line_has(line, "raw")};
+    struct printer printer = {.is_json = command_line_has(line, "json"),
+                              .is_raw = command_line_has(line, "raw")};
     struct control_request request = {
         .kind = CONTROL_LOGS, .job = ref->job, .run = ref->run, .follow = command_line_has(line, "follow")};
-    client->waits_for_ever = request.follow;
+    client->no_timeout = request.follow;
     client_send(client, &request);
     bool has_output = false;
-    while (next_reply(client, &shown, &reply) && !shown.has_failed) {
+    while (next_reply(client, &printer, &reply) && !printer.has_failed) {
         has_output = true;
-        if (reply.kind == CONTROL_REPLY_LOG && keep_new(&shown, &reply.is.log))
-            print_chunk(&shown, &reply.is.log);
+        if (reply.kind == CONTROL_REPLY_LOG && skip_printed(&printer, &reply.is.log))
+            print_chunk(&printer, &reply.is.log);
         else if (reply.kind == CONTROL_REPLY_RUN && parts)
             part_rows_add(parts, &reply.is.run);
     }
     if (!has_output && client->end.exit_status == COMMAND_DONE && !client->end.text[0])
         print_notice("no output");
-    if (shown.is_line_open && !shown.is_raw && isatty(STDOUT_FILENO))
+    if (printer.is_line_open && !printer.is_raw && isatty(STDOUT_FILENO))
         putchar('\n');
-    return shown.has_failed ? COMMAND_FAILED : client_end(client);
+    return printer.has_failed ? COMMAND_FAILED : client_end(client);
 }
 
-// Which part it is goes to stderr: stdout is what the commands wrote, one after the other.
-static int show_part(const struct command_line *line, struct client *client, const struct control_run *row)
+// Prints the output of one task. Its heading goes to stderr, so that stdout holds only the tasks' output.
+static int show_task(const struct command_line *line, struct client *client, const struct control_run *row)
 {
     struct run_ref ref = {0};
     bool names_node = row->part_number && row->node[0];
@@ -182,8 +185,8 @@ static int show(const struct command_line *line, struct client *client, const st
     CLEANUP(part_rows_deinit) struct part_rows parts = {0};
     int status = follow(line, client, ref, &parts);
     for (size_t i = 0; i < parts.count && (status == COMMAND_DONE || status == COMMAND_PARTIAL); i++) {
-        int of_part = show_part(line, client, &parts.rows[i]);
-        status = of_part == COMMAND_DONE ? status : of_part;
+        int task_status = show_task(line, client, &parts.rows[i]);
+        status = task_status == COMMAND_DONE ? status : task_status;
     }
     return status;
 }

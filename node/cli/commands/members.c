@@ -1,4 +1,4 @@
-// `members`, `owner`: the nodes as one agent sees them.
+// the `members` and `owner` commands: list the nodes, and a job's owner, as seen by the local agent.
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -13,25 +13,26 @@
 #include "node/io/clock.h"
 #include "node/io/json/reply_json.h"
 
-enum { START_MS = 3000 }; // who has been silent since so soon after this agent's start was never heard by it
+// A member that went silent within this time of the agent's start counts as never seen
+enum { START_MS = 3000 };
 
 // ---- members ----
 
-static struct print_text describe_trouble(const struct control_member *member, uint64_t up_ms)
+static struct print_text describe_problem(const struct control_member *member, uint64_t up_ms)
 {
     const int64_t now_ms = clock_wall_ms(), heard_ms = (now_ms - (int64_t)member->silent_ms) / 60000 * 60000;
     bool is_silent = member->state == CONTROL_SUSPECT || member->state == CONTROL_DEAD;
     if (is_silent && member->silent_ms + START_MS >= up_ms)
-        return print_format("not heard since this agent started");
+        return print_format("not seen since this agent started");
     if (is_silent)
-        return print_format("%s since %s", member->state == CONTROL_DEAD ? "away" : "silent",
+        return print_format("%s since %s", member->state == CONTROL_DEAD ? "offline" : "silent",
                             local_time_short(zone_file_local().zone, heard_ms, now_ms).text);
     if (member->state == CONTROL_UNHEARD)
-        return print_format("never heard; does its agent run?");
+        return print_format("never seen; is its agent running?");
     if (member->isolated)
         return print_format("isolated");
     if (member->state == CONTROL_ALIVE && !(member->takes_work && member->clock_trusted))
-        return print_format(member->takes_work ? "clock not trusted" : "takes no work");
+        return print_format(member->takes_work ? "clock not trusted" : "accepts no work");
     return (struct print_text){""};
 }
 
@@ -55,7 +56,7 @@ static void add_member(struct grid *grid, const struct control_member *member, u
     grid_add(grid, member->clock_known ? print_duration(member->clock_offset_ms).text : "-");
     grid_add(grid, member->version[0] ? member->version : "-");
     grid_add(grid, print_confined(member->confined));
-    grid_add(grid, describe_trouble(member, up_ms).text);
+    grid_add(grid, describe_problem(member, up_ms).text);
 }
 
 static int print_documents(struct client *client)
@@ -106,8 +107,8 @@ static void print_owner(const struct control_owner *owner)
         size_t used = strlen(keepers);
         snprintf(keepers + used, sizeof keepers - used, "%s%s", i ? ", " : "", owner->keepers[i]);
     }
-    print_line("%s is owned by %s; its records are kept by %s", name_short_job(owner->job),
-               owner->owner[0] ? owner->owner : "nobody", keepers[0] ? keepers : "nobody");
+    print_line("%s is owned by %s; its records are stored on %s", name_short_job(owner->job),
+               owner->owner[0] ? owner->owner : "no node", keepers[0] ? keepers : "no node");
 }
 
 int commands_owner(const struct command_line *line)

@@ -1,5 +1,6 @@
-// `next EXPR` needs no agent: it computes with this machine's zone files. `next JOB` computes from the
-// verified definition. What looks like a job's name is one; no cron expression does.
+// the `next` command: lists upcoming due times. `next EXPR` needs no agent and uses this machine's time zone
+// files. `next JOB` uses the job's verified definition. An argument that is a valid job name is treated as
+// one; no cron expression is a valid name.
 #include <ctype.h>
 #include <stdio.h>
 #include <string.h>
@@ -29,7 +30,7 @@ enum {
 };
 
 struct range {
-    int64_t after_ms; // due times after this
+    int64_t after_ms; // list due times later than this
     uint32_t count;
 };
 
@@ -39,7 +40,7 @@ static int read_range(const struct command_line *line, const struct zone *zone, 
     *ret = (struct range){context.now_ms, NEXT_COUNT_DEFAULT};
     RETURN_IF_ERROR(option_count(line, "count", NEXT_COUNT_MAX, &ret->count));
     RETURN_IF_ERROR(option_time(line, "from", &context, &ret->after_ms));
-    ret->after_ms -= command_line_has(line, "from"); // a due time at FROM itself is shown
+    ret->after_ms -= command_line_has(line, "from"); // makes --from inclusive
     return COMMAND_DONE;
 }
 
@@ -50,7 +51,7 @@ static struct print_text describe_offset(int32_t offset_s)
                         (int)(size / 60 % 60));
 }
 
-// What a change of the clock has to do with this due time itself.
+// Returns how a daylight saving time (DST) change affected this due time, if at all.
 static struct dst_note find_note(const struct preview *preview, int64_t due_ms)
 {
     struct dst_note note = {.kind = DST_NOTE_NONE};
@@ -60,7 +61,8 @@ static struct dst_note find_note(const struct preview *preview, int64_t due_ms)
     return note;
 }
 
-// That, or what the clock did since the due time before.
+// Writes the DST note for a due time: how it was affected, or else any change of UTC offset since the
+// previous due time.
 static void describe_dst(const struct preview *preview, int64_t before_ms, int64_t due_ms,
                          char out[DST_NOTE_TEXT_SIZE])
 {
@@ -76,7 +78,8 @@ static void describe_dst(const struct preview *preview, int64_t before_ms, int64
                  describe_offset(period.before_s).text, describe_offset(period.utc_offset_s).text);
 }
 
-// What is shown on another clock than the job's: then a note says whose clock changed.
+// Adds one due time to the table. If `shown` is not the job's time zone, a DST note names the zone that
+// changed.
 static void add_row(struct grid *grid, const struct preview *preview, const struct zone_file *shown,
                     int64_t before_ms, int64_t due_ms)
 {
@@ -95,34 +98,34 @@ static void add_row(struct grid *grid, const struct preview *preview, const stru
 }
 
 static void print_times(const struct preview *preview, const struct zone_file *shown,
-                        const struct range *range, bool is_json, bool waits)
+                        const struct range *range, bool is_json, bool has_events)
 {
     const struct print_text heading = print_format("LOCAL (%s)", shown->name);
     const char *headings[] = {heading.text, "UTC", "WHEN", ""};
     CLEANUP(grid_deinit) struct grid grid = {0};
     grid_init(&grid, headings, COUNT_OF(headings));
     json_auto_t *times = json_array();
-    bool is_carried_out = false;
+    bool will_run = false;
     int64_t before_ms = range->after_ms, due_ms;
     for (uint32_t i = 0; i < range->count && preview_next(preview, before_ms, &due_ms); i++) {
         json_array_append_new(times, document_time(due_ms));
         add_row(&grid, preview, shown, before_ms, due_ms);
-        is_carried_out |= !preview_blackout_end_ms(preview, due_ms);
+        will_run |= !preview_blackout_end_ms(preview, due_ms);
         before_ms = due_ms;
     }
     if (is_json)
         document_print(json_incref(times));
     else if (grid_row_count(&grid) == 0)
-        printf("%s", waits ? "" : "never again\n");
+        printf("%s", has_events ? "" : "never again\n");
     else
         grid_print(&grid, stdout);
-    if (!is_json && !waits && grid_row_count(&grid) && grid_row_count(&grid) < range->count)
+    if (!is_json && !has_events && grid_row_count(&grid) && grid_row_count(&grid) < range->count)
         printf("never again after that\n");
-    if (!is_json && grid_row_count(&grid) && !is_carried_out)
+    if (!is_json && grid_row_count(&grid) && !will_run)
         print_line("%s", preview_outside(preview, shown->zone, before_ms).text);
 }
 
-static int refuse(const struct command_line *line, int outcome, const struct trigger_error *error)
+static int fail_usage(const struct command_line *line, int outcome, const struct trigger_error *error)
 {
     if (outcome == PREVIEW_BAD_ZONE)
         return print_usage("--zone %s: %s", command_line_find(line, "zone"), error->text);
@@ -132,15 +135,16 @@ static int refuse(const struct command_line *line, int outcome, const struct tri
 }
 
 static int print_preview(const struct command_line *line, const struct preview *preview,
-                         const struct zone_file *shown, bool waits)
+                         const struct zone_file *shown, bool has_events)
 {
     struct range range;
     RETURN_IF_ERROR(read_range(line, shown->zone, &range));
-    print_times(preview, shown, &range, command_line_has(line, "json"), waits);
+    print_times(preview, shown, &range, command_line_has(line, "json"), has_events);
     return COMMAND_DONE;
 }
 
-// H, H/15 or H(0-29), not the letter of a name.
+// Returns true if the cron expression uses H (as in H, H/15 or H(0-29)). An H inside a name such as THU does
+// not count.
 static bool has_spread(const char *expression)
 {
     for (const char *at = expression; *at; at++)
@@ -155,17 +159,17 @@ static int next_of_expression(const struct command_line *line, const char *expre
     struct preview_error error;
     int outcome = preview_open_cron(expression, command_line_find(line, "zone"), &preview, &error);
     if (outcome)
-        return refuse(line, outcome, &error.error);
+        return fail_usage(line, outcome, &error.error);
     if (has_spread(expression))
-        print_notice(
-            "H is another number for each job, made of its name; `katydid next JOB` shows that of a job");
+        print_notice("H is derived from the job's name and differs per job; `katydid next JOB` shows a job's "
+                     "actual times");
     int status = print_preview(line, &preview, &preview.zone, false);
     preview_close(&preview);
     return status;
 }
 
-// What starts it that no calendar knows of: "when an operator tells of the event deploy".
-static void print_waits(const struct definition *definition, const struct zone *zone)
+// Prints the triggers that have no calendar schedule, such as events.
+static void print_event_triggers(const struct definition *definition, const struct zone *zone)
 {
     bool is_first = due_count_calendars(definition) == 0;
     for (size_t i = 0; i < definition->trigger_count; i++) {
@@ -191,7 +195,7 @@ static int next_of_definition(const struct command_line *line, const struct defi
         status = print_preview(line, &preview, &shown,
                                due_count_calendars(definition) < definition->trigger_count);
     if (status == COMMAND_DONE && !command_line_has(line, "json"))
-        print_waits(definition, preview.zone.zone);
+        print_event_triggers(definition, preview.zone.zone);
     preview_close(&preview);
     return status;
 }

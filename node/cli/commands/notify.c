@@ -1,4 +1,4 @@
-// `notify`: the channels by which people are told. `notify send` is what a channel itself runs.
+// the `notify` command: manages alert channels. A channel is a job that runs `notify send`.
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -19,35 +19,36 @@
 
 enum {
     TEST_WITHIN_MS = 30 * 1000,
-    TO_WIDTH = 32, // of the table
+    TO_WIDTH = 32, // column width
     LAST_WIDTH = 48,
-    ROW_COUNT = 8, // looked at for the last that has ended
+    ROW_COUNT = 8, // recent runs searched for the last finished one
 };
 
-// ---- how a run of a channel went ----
+// ---- the result of a channel's run ----
 
 struct sending {
-    enum ledger_status status; // open: there was none
+    enum ledger_status status; // 0 if there is no finished run
     int64_t at_ms;
     char node[NAME_ROOM];
-    char said[DELIVERY_ANSWER_ROOM + LETTER_TITLE_ROOM]; // the last line of `send`, else the run's reason
-    struct print_text answer, title;                     // of a message that was sent; "" if there was none
+    // Last output line of `send`, or else the run's reason
+    char message[DELIVERY_ANSWER_ROOM + LETTER_TITLE_ROOM];
+    struct print_text answer, title; // of the delivered message; "" if none was sent
 };
 
 // Reads the tab-separated line that `send` prints after a delivery: a label, the receiver's answer, the
 // title.
 static void read_delivery(struct sending *sending)
 {
-    const char *first = strchr(sending->said, '\t'), *last = strrchr(sending->said, '\t');
+    const char *first = strchr(sending->message, '\t'), *last = strrchr(sending->message, '\t');
     if (sending->status != LEDGER_OK || first == last)
         return;
     sending->answer = print_format("%.*s", (int)(last - first - 1), first + 1);
     sending->title = print_format("%s", last + 1);
     AUTO_FREE char *said = print_new("sent (%s): %s", sending->answer.text, sending->title.text);
-    snprintf(sending->said, sizeof sending->said, "%s", said);
+    snprintf(sending->message, sizeof sending->message, "%s", said);
 }
 
-// The newest that has ended among the rows of this request.
+// Sends `request` and fills `ret` from the newest finished run in the reply.
 static void find_sending(struct client *client, const struct control_request *request, struct sending *ret)
 {
     static const char OURS[] = "katydid: ";
@@ -62,14 +63,14 @@ static void find_sending(struct client *client, const struct control_request *re
         end = reply.is.run;
         *ret = (struct sending){.status = end.status, .at_ms = end.ended_ms ? end.ended_ms : end.last_due_ms};
         snprintf(ret->node, sizeof ret->node, "%s", end.node);
-        reason_copy(ret->said, sizeof ret->said, reason_text(end.reason).text);
+        reason_copy(ret->message, sizeof ret->message, reason_text(end.reason).text);
     }
     if (end.output_bytes)
         letter_find_tail(client, &end.run, 1, &line);
     if (line.size > strlen(OURS) && memcmp(line.data, OURS, strlen(OURS)) == 0)
         buffer_drop_front(&line, strlen(OURS));
     if (line.size)
-        snprintf(ret->said, sizeof ret->said, "%.*s", (int)line.size, (const char *)line.data);
+        snprintf(ret->message, sizeof ret->message, "%.*s", (int)line.size, (const char *)line.data);
     read_delivery(ret);
 }
 
@@ -79,7 +80,7 @@ static json_t *sending_document(const struct sending *sending)
         return json_null();
     return json_pack("{s:o, s:o, s:o, s:o}", "outcome", document_outcome(sending->status), "at",
                      document_time(sending->at_ms), "node", document_text_or_null(sending->node), "said",
-                     document_text(sending->said));
+                     document_text(sending->message));
 }
 
 // ---- the list ----
@@ -88,7 +89,7 @@ struct listing {
     struct listed {
         char job[NAME_JOB_ROOM];
         struct buffer to; // owned
-        struct print_text hears;
+        struct print_text subjects;
         bool is_paused;
     } * items; // owned
     size_t count, capacity;
@@ -99,7 +100,7 @@ static struct print_text describe_trigger(const struct definition_trigger *trigg
     bool has_jobs = trigger->changes & DEFINITION_OF_JOBS,
          has_machines = trigger->changes & DEFINITION_OF_MACHINES;
     if (trigger->kind != DEFINITION_NEWS)
-        return print_format("beats every %s", print_duration((int64_t)trigger->period_ms).text);
+        return print_format("heartbeat every %s", print_duration((int64_t)trigger->period_ms).text);
     return print_format("%s%s%s",
                         !has_jobs            ? ""
                         : trigger->job_count ? "some jobs"
@@ -107,21 +108,21 @@ static struct print_text describe_trigger(const struct definition_trigger *trigg
                         has_jobs && has_machines ? ", " : "", has_machines ? "machines" : "");
 }
 
-static int take_channel(void *context, const struct job_view *view)
+static int collect_channel(void *context, const struct job_view *view)
 {
     struct listing *listing = context;
     const struct definition *definition = &view->signed_.definition;
     if (!channel_is(definition))
         return COMMAND_DONE;
     struct listed *item = APPEND(listing->items, listing->count, listing->capacity);
-    *item =
-        (struct listed){.hears = describe_trigger(&definition->triggers[0]), .is_paused = view->row->paused};
+    *item = (struct listed){.subjects = describe_trigger(&definition->triggers[0]),
+                            .is_paused = view->row->paused};
     memcpy(item->job, view->job, sizeof item->job);
     destination_show(definition->standard_input, &item->to);
     return COMMAND_DONE;
 }
 
-static struct print_text cut(const char *text, int width)
+static struct print_text shorten(const char *text, int width)
 {
     return strlen(text) > (size_t)width ? print_format("%.*s...", width - 3, text) : print_format("%s", text);
 }
@@ -130,16 +131,17 @@ static void add_row(struct grid *grid, const struct listed *item, const struct s
 {
     const struct print_text at =
         local_time_short(zone_file_local().zone, last->at_ms / 60000 * 60000, clock_wall_ms());
-    const char *said = last->title.text[0] ? last->title.text : last->said;
+    const char *said = last->title.text[0] ? last->title.text : last->message;
     grid_add(grid, definition_channel_name(item->job));
-    grid_add(grid, cut((const char *)item->to.data, TO_WIDTH).text);
-    grid_add(grid, item->is_paused ? "nothing: paused" : item->hears.text);
+    grid_add(grid, shorten((const char *)item->to.data, TO_WIDTH).text);
+    grid_add(grid, item->is_paused ? "nothing: paused" : item->subjects.text);
     if (!last->status)
         grid_add(grid, "-");
     else
         grid_add_colour(
             grid,
-            cut(print_format("%s %s, %s", ledger_status_text(last->status), at.text, said).text, LAST_WIDTH)
+            shorten(print_format("%s %s, %s", ledger_status_text(last->status), at.text, said).text,
+                    LAST_WIDTH)
                 .text,
             terminal_colour_of(last->status));
 }
@@ -147,7 +149,7 @@ static void add_row(struct grid *grid, const struct listed *item, const struct s
 static void print_listing(const struct command_line *line, struct client *client,
                           const struct listing *listing)
 {
-    static const char *const HEADINGS[] = {"NAME", "TO", "HEARS OF", "LAST"};
+    static const char *const HEADINGS[] = {"NAME", "TO", "ALERTS FOR", "LAST"};
     json_auto_t *items = json_array();
     CLEANUP(grid_deinit) struct grid grid = {0};
     grid_init(&grid, HEADINGS, COUNT_OF(HEADINGS));
@@ -159,15 +161,15 @@ static void print_listing(const struct command_line *line, struct client *client
         add_row(&grid, item, &last);
         json_array_append_new(
             items, json_pack("{s:s, s:o, s:s, s:b, s:o}", "name", definition_channel_name(item->job), "to",
-                             document_text((const char *)item->to.data), "hears", item->hears.text, "paused",
-                             item->is_paused, "last", sending_document(&last)));
+                             document_text((const char *)item->to.data), "hears", item->subjects.text,
+                             "paused", item->is_paused, "last", sending_document(&last)));
     }
     if (command_line_has(line, "json"))
         document_print(json_pack("{s:O}", "items", items));
     else if (listing->count)
         grid_print(&grid, stdout);
     else
-        print_line("nobody is told when a job fails; `katydid notify add phone https://ntfy.sh/TOPIC`");
+        print_line("no alert channels; add one with `katydid notify add phone https://ntfy.sh/TOPIC`");
 }
 
 static int list(const struct command_line *line)
@@ -176,7 +178,7 @@ static int list(const struct command_line *line)
     struct listing listing = {0};
     int status = session_open(line, &session);
     if (status == COMMAND_DONE)
-        status = job_view_each(&session.client, &session.trust, take_channel, &listing);
+        status = job_view_each(&session.client, &session.trust, collect_channel, &listing);
     if (status == COMMAND_DONE)
         print_listing(line, &session.client, &listing);
     for (size_t i = 0; i < listing.count; i++)
@@ -205,21 +207,23 @@ static int open_existing(const struct command_line *line, struct session *sessio
     return COMMAND_DONE;
 }
 
-// By an order, so it goes the way that news will go: by a machine of the fleet, as the user of the channel.
+// Sends a test alert as a manual run of the channel, so that it takes the same path as a real alert: from a
+// node of the fleet, as the channel's user.
 static int send_test(const struct command_line *line, struct session *session)
 {
     const char *name = definition_channel_name(session->view.job);
-    struct record_id order;
+    struct record_id request_id;
     struct sending test;
     if (session->view.row->paused)
         return print_failure("%s is paused; `katydid resume %s` first", name, session->view.job);
     RETURN_IF_ERROR(sign_check(&session->signer, SCOPE_TRIGGER, DEFINITION_CHANNELS, NULL));
-    RETURN_IF_ERROR(run_order(session, TEST_WITHIN_MS, &order));
-    session->client.waits_for_ever = true;
+    RETURN_IF_ERROR(run_request_now(session, TEST_WITHIN_MS, &request_id));
+    session->client.no_timeout = true;
     session->client.awaited = "the test to be sent";
-    find_sending(&session->client,
-                 &(struct control_request){.kind = CONTROL_WAIT, .run = print_hex(&order, HASH_SIZE).text},
-                 &test);
+    find_sending(
+        &session->client,
+        &(struct control_request){.kind = CONTROL_WAIT, .run = print_hex(&request_id, HASH_SIZE).text},
+        &test);
     if (!test.status)
         return client_end(&session->client);
     if (command_line_has(line, "json"))
@@ -230,8 +234,8 @@ static int send_test(const struct command_line *line, struct session *session)
     if (test.status == LEDGER_OK)
         return COMMAND_DONE;
     return print_failure(
-        "%s cannot send%s%s: %s; mend that and `katydid notify test %s`, or `notify add` it anew", name,
-        test.node[0] ? " from " : "", test.node, test.said, name);
+        "%s cannot send%s%s: %s; fix that and run `katydid notify test %s`, or repeat `notify add`", name,
+        test.node[0] ? " from " : "", test.node, test.message, name);
 }
 
 static int test(const struct command_line *line)
@@ -241,7 +245,7 @@ static int test(const struct command_line *line)
     return send_test(line, &session);
 }
 
-// One that exists is changed, and keeps what it has told.
+// Creates or updates a channel. An updated channel remembers which alerts it has already sent.
 static int put_channel(struct session *session, struct job_schema_job *job)
 {
     struct job_change_base base;
@@ -249,14 +253,14 @@ static int put_channel(struct session *session, struct job_schema_job *job)
     const struct job_view *view = &session->view;
     memcpy(name, view->job, sizeof name);
     if (view->row && !channel_is(&view->signed_.definition))
-        return print_failure("there is a job %s, which is no channel; take another name", name);
+        return print_failure("job %s exists and is not a channel; choose another name", name);
     RETURN_IF_ERROR(sign_check(&session->signer, SCOPE_DEFINE, DEFINITION_CHANNELS, job->definition.user));
     if (view->row) {
         job_view_base(&session->trust, view, &base);
         job_change_keep_anchors(job, base.definition);
-        job_change_follow(&job->definition, &base, sign_stamp(&session->signer));
+        job_change_set_next(&job->definition, &base, sign_stamp(&session->signer));
     } else {
-        job_change_begin(&job->definition, view->dead_life + 1, sign_stamp(&session->signer));
+        job_change_set_first(&job->definition, view->dead_life + 1, sign_stamp(&session->signer));
     }
     sign_definition(&session->signer, &job->definition, session_add(session));
     RETURN_IF_ERROR(session_put(session));
@@ -269,15 +273,15 @@ static void print_added(const struct definition *definition)
     struct destination destination;
     trigger_view_explain(definition, 0, zone_file_local().zone, hears);
     if (definition->triggers[0].kind == DEFINITION_NEWS)
-        print_line("%s hears of: %s", definition->name, hears);
+        print_line("%s gets alerts for: %s", definition->name, hears);
     else
-        print_line("%s %s, as long as a machine of the fleet runs", definition->name,
+        print_line("%s sends a %s while any node of the fleet is running", definition->name,
                    describe_trigger(definition->triggers).text);
     if (definition->node[0])
-        print_line("note  while %s is away, nothing is sent; with --where several machines may send",
+        print_line("note  nothing is sent while %s is offline; use --where to let several nodes send",
                    definition->node);
     if (!destination_parse(definition->standard_input, &destination) && destination.has_password)
-        print_line("note  every member can read its password; file:/path keeps it on the machines that send");
+        print_line("note  every node can read the password; use file:/path to keep it on the sending nodes");
 }
 
 static int add(const struct command_line *line)
@@ -321,10 +325,10 @@ static int read_destination(const struct command_line *line, struct destination 
     buffer_add_u8(&input, 0);
     char *to = (char *)input.data;
     to[strcspn(to, "\n")] = 0;
-    const char *fault = outcome ? strerror(-outcome) : destination_parse(to, ret_destination);
-    if (!fault && ret_destination->kind == DESTINATION_EXEC && (!signed_ || strcmp(signed_, to) != 0))
-        fault = "a program has to stand in the command as well";
-    return fault ? print_failure("its destination: %s", fault) : destination_resolve(ret_destination);
+    const char *error = outcome ? strerror(-outcome) : destination_parse(to, ret_destination);
+    if (!error && ret_destination->kind == DESTINATION_EXEC && (!signed_ || strcmp(signed_, to) != 0))
+        error = "an exec: destination must also appear in the command";
+    return error ? print_failure("invalid destination: %s", error) : destination_resolve(ret_destination);
 }
 
 // Sends the message and prints the line that read_delivery expects, or the error.
@@ -343,20 +347,20 @@ static int deliver(const struct destination *destination, const struct letter *l
     return COMMAND_DONE;
 }
 
-static int send_news(const struct command_line *line)
+static int send_alert(const struct command_line *line)
 {
-    const char *job = getenv("KATYDID_JOB"), *told = getenv("KATYDID_NEWS");
+    const char *job = getenv("KATYDID_JOB"), *encoded = getenv("KATYDID_NEWS");
     struct destination destination;
     CLEANUP(client_close) struct client client = {0};
     CLEANUP(letter_deinit) struct letter letter = {0};
     struct hash cause;
     struct news news;
     if (!job || !definition_channel_name(job) ||
-        (told && (!hex_decode(told, cause.b, sizeof cause.b) || !news_decode(&cause, &news))))
-        return print_usage("`notify send` is what a channel runs; `katydid notify test NAME` tries one");
+        (encoded && (!hex_decode(encoded, cause.b, sizeof cause.b) || !news_decode(&cause, &news))))
+        return print_usage("`notify send` is run by channels; use `katydid notify test NAME` to try one");
     RETURN_IF_ERROR(read_destination(line, &destination));
     RETURN_IF_ERROR(client_open(line, &client));
-    RETURN_IF_ERROR(letter_write(&client, told ? &news : NULL, definition_channel_name(job), &letter));
+    RETURN_IF_ERROR(letter_write(&client, encoded ? &news : NULL, definition_channel_name(job), &letter));
     client_close(&client); // delivery can be slow and needs no connection
     return deliver(&destination, &letter);
 }
@@ -373,13 +377,13 @@ int commands_notify(const struct command_line *line)
 {
     static const struct {
         const char *name, *usage;
-        size_t count_min, count_max; // of arguments
+        size_t count_min, count_max; // allowed number of arguments
         int (*run)(const struct command_line *line);
     } KINDS[] = {{"list", "", 0, 1, list},
                  {"add", " add NAME TO", 3, 3, add},
                  {"test", " test NAME", 2, 2, test},
                  {"rm", " rm NAME", 2, 2, remove_channel},
-                 {"send", " send [exec:PATH]", 1, 2, send_news}};
+                 {"send", " send [exec:PATH]", 1, 2, send_alert}};
     const char *what = line->argument_count ? command_line_argument(line, 0) : "list";
     for (size_t i = 0; i < COUNT_OF(KINDS); i++) {
         if (strcmp(what, KINDS[i].name) != 0)
@@ -387,8 +391,8 @@ int commands_notify(const struct command_line *line)
         if (line->argument_count < KINDS[i].count_min || line->argument_count > KINDS[i].count_max)
             return print_usage("usage: katydid notify%s", KINDS[i].usage);
         if (KINDS[i].run != add && find_option_of_add(line))
-            return print_usage("--%s goes with `notify add`", find_option_of_add(line));
+            return print_usage("--%s applies only to `notify add`", find_option_of_add(line));
         return KINDS[i].run(line);
     }
-    return print_usage("notify %.40s: add, test or rm belongs here, or nothing for the list", what);
+    return print_usage("notify %.40s: expected add, test or rm, or no argument to list the channels", what);
 }

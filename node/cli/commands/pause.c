@@ -1,4 +1,4 @@
-// `pause`, `resume`, `rm`: what stops a job, and what lets it go on.
+// the `pause`, `resume` and `rm` commands.
 #include <string.h>
 
 #include "crdt/scope.h"
@@ -10,8 +10,8 @@
 #include "node/core/calendar/trigger_error.h"
 #include "node/io/clock.h"
 
-static int put_and_tell(const struct command_line *line, struct session *session, const char *what,
-                        struct record_id id)
+static int put_and_print(const struct command_line *line, struct session *session, const char *what,
+                         struct record_id id)
 {
     const char *name = name_short_job(session->view.job);
     RETURN_IF_ERROR(session_put(session));
@@ -25,7 +25,7 @@ static int put_and_tell(const struct command_line *line, struct session *session
     return COMMAND_DONE;
 }
 
-// Of the session's job. One that lifts others is a resume.
+// Signs and submits a pause record for the session's job. A record that lifts other pauses is a resume.
 static int put_pause(const struct command_line *line, struct session *session, struct pause *pause)
 {
     const struct definition *definition = &session->view.signed_.definition;
@@ -34,10 +34,11 @@ static int put_pause(const struct command_line *line, struct session *session, s
     memcpy(pause->namespace_name, definition->namespace_name, NAME_ROOM);
     memcpy(pause->name, definition->name, NAME_ROOM);
     struct record_id id = sign_pause(&session->signer, pause, session_add(session));
-    return put_and_tell(line, session, pause->lift_count ? "resumed" : "paused", id);
+    return put_and_print(line, session, pause->lift_count ? "resumed" : "paused", id);
 }
 
-// --until TIME or --for DUR; without either it lasts until it is resumed.
+// Reads the end of the pause from --until TIME or --for DUR. With neither, the pause lasts until the job is
+// resumed.
 static int read_end(const struct command_line *line, int64_t *ret_until_ms)
 {
     const char *length = command_line_find(line, "for");
@@ -46,11 +47,11 @@ static int read_end(const struct command_line *line, int64_t *ret_until_ms)
     if (!length)
         return option_future(line, "until", ret_until_ms);
     if (command_line_has(line, "until"))
-        return print_usage("--until and --for together; choose one");
+        return print_usage("--until cannot be combined with --for");
     if (!typed_time_parse_duration(length, &length_ms, &error))
         return print_usage("--for %s: %s", length, error.text);
     if (length_ms == 0)
-        return print_usage("--for %s: no time at all; write a duration like 90s or 5m", length);
+        return print_usage("--for %s: must be greater than 0; use a duration like 90s or 5m", length);
     *ret_until_ms = clock_wall_ms() + (int64_t)length_ms;
     return COMMAND_DONE;
 }
@@ -64,7 +65,8 @@ int commands_pause(const struct command_line *line)
     return put_pause(line, &session, &pause);
 }
 
-// The ids of the pauses seen: only these are lifted, so a pause made meanwhile elsewhere stays.
+// Collects the ids of the job's known pauses. A resume lifts only these, so a concurrent pause from another
+// node stays in effect.
 static int collect_pauses(const struct session *session, struct hash ids[LIMIT_LIFTED_PAUSE_COUNT_MAX],
                           size_t *ret_count)
 {
@@ -86,8 +88,8 @@ int commands_resume(const struct command_line *line)
     size_t count = 0;
     RETURN_IF_ERROR(session_open_job(line, SCOPE_PAUSE, &session));
     RETURN_IF_ERROR(collect_pauses(&session, ids, &count));
-    // Its own pause is no record, and its owner may be out of reach: a resume that names the definition ends
-    // it. So it is with a rollout that has stopped.
+    // An automatic pause (circuit breaker or halted rollout) has no pause record, and the job's owner may be
+    // unreachable. A resume that lists the definition's id lifts such a pause.
     const struct definition *definition = &session.view.signed_.definition;
     if (count == 0 && (definition->pause_after || definition->parts.kind == PARTS_ROLLING))
         ids[count++] = session.view.signed_.id.hash;
@@ -110,5 +112,5 @@ int commands_rm(const struct command_line *line)
     memcpy(removal.namespace_name, definition->namespace_name, NAME_ROOM);
     memcpy(removal.name, definition->name, NAME_ROOM);
     struct record_id id = sign_removal(&session.signer, &removal, session_add(&session));
-    return put_and_tell(line, &session, "removed", id);
+    return put_and_print(line, &session, "removed", id);
 }

@@ -1,4 +1,5 @@
-// `queue`: what runs and what waits on each node; with --set, the discipline of the fleet.
+// the `queue` command: shows the running and waiting jobs on each node. With --set, changes the fleet's queue
+// discipline.
 #include <stdio.h>
 
 #include "node/cli/agent/option.h"
@@ -20,7 +21,7 @@ static void print_head(const struct control_queue *queue)
                queue->frozen ? print_format("%u frozen, ", queue->frozen).text : "", queue->waiting);
 }
 
-static void add_turn(struct grid *grid, const struct control_turn *turn, int64_t now_ms)
+static void add_turn(struct grid *grid, const struct control_queue_entry *turn, int64_t now_ms)
 {
     grid_add_format(grid, "  %s", name_short_job(turn->job));
     grid_add_colour(grid, turn_state(turn), turn_colour(turn));
@@ -59,7 +60,7 @@ static void print_screen(const struct queues *queues)
     for (size_t i = 0; i < queues->turn_count; i++)
         has_guess |= queues->turns[i].is_guess && (queues->turns[i].start_ms || queues->turns[i].end_ms);
     if (has_guess)
-        printf("\n~ is a guess: it rests on a length that is neither stated nor learnt yet\n");
+        printf("\n~ marks a guess: the job's duration is neither configured nor measured yet\n");
 }
 
 static int show(const struct command_line *line)
@@ -71,15 +72,15 @@ static int show(const struct command_line *line)
     while (request.name_count < COUNT_OF(names) &&
            (names[request.name_count] = command_line_find_nth(line, "node", request.name_count))) {
         if (!name_is_valid(bytes_of_text(names[request.name_count++])))
-            return print_usage("--node `%.80s` is no name of a node; `katydid members` lists them",
+            return print_usage("--node `%.80s` is not a valid node name; `katydid members` lists the nodes",
                                names[request.name_count - 1]);
     }
     RETURN_IF_ERROR(option_count(line, "limit", QUEUES_LIMIT_MAX, &request.limit));
     RETURN_IF_ERROR(client_open(line, &client));
-    bool is_told = queues_ask(&client, &request, &queues);
-    if (is_told && command_line_has(line, "json"))
+    bool has_reply = queues_fetch(&client, &request, &queues);
+    if (has_reply && command_line_has(line, "json"))
         document_print(queues_document(&queues, &client.end));
-    else if (is_told)
+    else if (has_reply)
         print_screen(&queues);
     return client_end(&client);
 }
@@ -98,13 +99,12 @@ static int sign_setting(const struct command_line *line, const char *discipline)
 static int set(const struct command_line *line, const char *discipline)
 {
     struct discipline_choice choice;
-    const char *wrong = discipline_parse(discipline, &choice);
+    const char *error = discipline_parse(discipline, &choice);
     if (command_line_has(line, "node") || command_line_has(line, "limit"))
-        return print_usage(
-            "--set is for the whole fleet and goes without --node and --limit; one node differs "
-            "by `katydid agent --queue`");
-    if (wrong)
-        return print_usage("--set %.80s: %s", discipline, wrong);
+        return print_usage("--set applies to the whole fleet and cannot be combined with --node or --limit; "
+                           "for one node use `katydid agent --queue`");
+    if (error)
+        return print_usage("--set %.80s: %s", discipline, error);
     RETURN_IF_ERROR(sign_setting(line, discipline));
     if (command_line_has(line, "json"))
         document_print(json_pack("{s:o}", "discipline", document_text(discipline)));
@@ -117,6 +117,6 @@ int commands_queue(const struct command_line *line)
 {
     const char *discipline = command_line_find(line, "set");
     if (!discipline && command_line_has(line, "root"))
-        return print_usage("--root goes with --set");
+        return print_usage("--root requires --set");
     return discipline ? set(line, discipline) : show(line);
 }

@@ -1,6 +1,6 @@
-// It is the same fleet: every record is verified and stored as it was signed, so keys, revocations and
-// machines that still exist go on. No key of a node is in a backup. So an operator's key makes this machine
-// a member, and expels the one whose name it takes.
+// Restores the original fleet, not a copy: every record is verified and stored as it was signed, so operator
+// keys, revocations and surviving nodes stay valid. A backup holds no private node keys, so an operator key
+// admits this machine as a new node and expels the node whose name it takes.
 #include "node/cli/commands/restore.h"
 
 #include <stdlib.h>
@@ -25,15 +25,15 @@ struct restoring {
     struct fleet_id fleet;
     struct node_id maker;
     int64_t made_ms;
-    struct session session; // without an agent: log, directory and pen
+    struct session session; // not connected to an agent; holds the authority log, directory and signer
     struct table table;
-    struct keystore_text key; // of the backup, where the person has none here; else ""
+    struct keystore_text key; // operator key from the backup if the user has none here, else ""
     struct agent_keys node;
     struct node_id self;
     char name[NAME_ROOM];
     bool has_expelled;
-    struct arena arena;    // of the labels
-    struct buffer cursors; // a parcel
+    struct arena arena;    // backs the labels
+    struct buffer cursors; // parcel of signed cursor records
     struct birth_records records;
     struct inventory inventory;
 };
@@ -46,7 +46,8 @@ static struct bytes find_item(const struct archive *archive, enum archive_kind k
     return (struct bytes){0};
 }
 
-// The next record with a kind from `first` to `last`, from *at on.
+// Finds the next record, starting at index *at, whose kind is between `first` and `last`. Returns false at
+// the end.
 static bool next_record(const struct archive *archive, uint8_t first, uint8_t last, size_t *at,
                         struct bytes *ret_record)
 {
@@ -61,9 +62,9 @@ static bool next_record(const struct archive *archive, uint8_t first, uint8_t la
     return false;
 }
 
-// ---- what the backup proves ----
+// ---- loading and verifying the backup ----
 
-static bool take_head(struct restoring *restoring)
+static bool load_head(struct restoring *restoring)
 {
     struct reader reader = reader_of(find_item(&restoring->archive, ARCHIVE_HEAD));
     reader_copy(&reader, &restoring->fleet, sizeof restoring->fleet);
@@ -73,7 +74,7 @@ static bool take_head(struct restoring *restoring)
     return !reader.failed;
 }
 
-static bool take_log(struct restoring *restoring)
+static bool load_log(struct restoring *restoring)
 {
     struct authority_log *log = &restoring->session.trust.log;
     struct bytes record;
@@ -90,19 +91,19 @@ static bool take_log(struct restoring *restoring)
     return true;
 }
 
-static bool take_nodes(struct restoring *restoring)
+static bool load_nodes(struct restoring *restoring)
 {
     CLEANUP(buffer_deinit) struct buffer parcel = {0};
     struct bytes record;
     for (size_t at = 0; next_record(&restoring->archive, ENVELOPE_INVITE, ENVELOPE_NODE, &at, &record);)
         parcel_add(&parcel, record);
-    bool holds =
+    bool is_valid =
         nodes_fill(buffer_view(&parcel), &restoring->session.trust.log, &restoring->session.directory);
-    directory_settle_names(&restoring->session.directory);
-    return holds && directory_find(&restoring->session.directory, &restoring->maker);
+    directory_resolve_names(&restoring->session.directory);
+    return is_valid && directory_find(&restoring->session.directory, &restoring->maker);
 }
 
-static bool take_table(struct restoring *restoring)
+static bool load_table(struct restoring *restoring)
 {
     struct bytes record;
     struct record_id id;
@@ -115,19 +116,20 @@ static bool take_table(struct restoring *restoring)
     return true;
 }
 
-static int take_all(struct restoring *restoring)
+static int load_backup(struct restoring *restoring)
 {
     RETURN_IF_ERROR(archive_open(restoring->line, restoring->path, &restoring->archive));
-    if (!take_head(restoring) || !take_log(restoring) || !take_nodes(restoring) || !take_table(restoring))
-        return print_failure("%s holds records that its fleet did not sign; do not trust it",
+    if (!load_head(restoring) || !load_log(restoring) || !load_nodes(restoring) || !load_table(restoring))
+        return print_failure("%s contains records that its fleet did not sign; do not trust it",
                              restoring->path);
     restoring->session.trust.keys = place_keys(restoring->line, &restoring->fleet);
     return COMMAND_DONE;
 }
 
-// ---- the person ----
+// ---- the operator ----
 
-// Who has seen a revocation must not bring the key back unawares.
+// Fails if the user has seen authority log entries newer than the backup, because restoring it could
+// reinstate a revoked key.
 static int check_seen(const struct restoring *restoring)
 {
     const struct trust *trust = &restoring->session.trust;
@@ -137,13 +139,12 @@ static int check_seen(const struct restoring *restoring)
     if (hash_is_zero(&seen.fleet.hash))
         return COMMAND_DONE;
     if (!hash_equal(&seen.fleet.hash, &restoring->fleet.hash))
-        return print_failure("the keys in %s are of another fleet; choose another place with --keys",
+        return print_failure("the keys in %s belong to another fleet; choose another directory with --keys",
                              trust->keys);
     if (!authority_log_has(&trust->log, seen.number, &seen.id))
-        return print_failure(
-            "keys were granted or revoked after this backup, and that would be undone: take a "
-            "later one, or remove %s/seen",
-            trust->keys);
+        return print_failure("keys were granted or revoked after this backup, and restoring would undo that: "
+                             "use a newer backup, or remove %s/seen",
+                             trust->keys);
     return COMMAND_DONE;
 }
 
@@ -159,14 +160,14 @@ static int load_key(struct restoring *restoring, struct keystore_key *ret_key)
         memcpy(restoring->key.text, kept.data, kept.size);
         status = keystore_open("the key in the backup", &restoring->key, ret_key);
     } else {
-        status =
-            print_failure("%s has no key in it, and only an operator lets a machine in: give --operator FILE",
-                          restoring->path);
+        status = print_failure(
+            "%s contains no operator key, and one is needed to admit this machine: use --operator FILE",
+            restoring->path);
     }
     return status;
 }
 
-static int take_pen(struct restoring *restoring)
+static int open_signer(struct restoring *restoring)
 {
     CLEANUP(keystore_wipe) struct keystore_key key = {0};
     RETURN_IF_ERROR(check_seen(restoring));
@@ -185,8 +186,9 @@ static const struct directory_node *find_former(const struct restoring *restorin
     return NULL;
 }
 
-// Signs the records that make it a member, and puts out all that have its name. `own`: the labels typed.
-static int sign_place(struct restoring *restoring, const struct labels *own)
+// Signs the records that admit this machine and expel every node with the same name. `own` holds the labels
+// from the command line.
+static int sign_membership(struct restoring *restoring, const struct labels *own)
 {
     struct session *session = &restoring->session;
     const struct directory_node *former = find_former(restoring);
@@ -212,7 +214,7 @@ static int sign_place(struct restoring *restoring, const struct labels *own)
     return COMMAND_DONE;
 }
 
-static int take_place(struct restoring *restoring)
+static int admit_self(struct restoring *restoring)
 {
     struct session *session = &restoring->session;
     struct labels labels = {0};
@@ -224,20 +226,20 @@ static int take_place(struct restoring *restoring)
     restoring->self = node_id_of(&key);
     RETURN_IF_ERROR(option_name(restoring->line, "name", restoring->name));
     RETURN_IF_ERROR(option_labels(restoring->line, &restoring->arena, &labels));
-    RETURN_IF_ERROR(sign_place(restoring, &labels));
+    RETURN_IF_ERROR(sign_membership(restoring, &labels));
     for (size_t i = 0; i < session->record_count; i++) {
         int outcome =
             directory_add(&session->directory, &session->trust.log, buffer_view(&session->records[i]));
         if (outcome)
-            return print_failure("this machine cannot be let in: %s", directory_outcome_text(outcome));
+            return print_failure("cannot admit this machine: %s", directory_outcome_text(outcome));
     }
     return COMMAND_DONE;
 }
 
-// ---- to disk ----
+// ---- saving ----
 
-// What was due until the backup was seen to by the fleet of then. Without its word for that, the node would
-// call all of it missed, and catch up.
+// Signs cursors that mark the job's due times up to the backup as handled. Without them the node would report
+// all those due times as missed and try to catch up.
 static void sign_cursors(struct restoring *restoring, const struct table_job *job)
 {
     CLEANUP(arena_deinit) struct arena arena = {0};
@@ -315,7 +317,7 @@ static int save(struct restoring *restoring, const struct agent_dir *dir)
     return birth_save_member(dir, &known, &restoring->node, &restoring->records, (struct bytes){0});
 }
 
-// ---- what is back ----
+// ---- output ----
 
 static json_t *list_missing(struct restoring *restoring)
 {
@@ -339,29 +341,29 @@ static void print_missing(json_t *names)
         buffer_add_format(&text, " %s", json_string_value(json_array_get(names, i)));
     if (text.size) {
         print_line("missing   %.*s", (int)text.size, (const char *)text.data);
-        print_line("           one that still runs: katydid rejoin ADDRESS");
-        print_line("           one that is gone:    katydid invite --replace NAME");
+        print_line("           if it still runs: katydid rejoin ADDRESS");
+        print_line("           if it is lost:     katydid invite --replace NAME");
     }
 }
 
 static void print_screen(const struct restoring *restoring, json_t *missing, const char *directory)
 {
     AUTO_FREE char *advice = service_advice(restoring->line, directory);
-    print_line("fleet %s is back: %s", restoring->session.trust.log.genesis.name,
+    print_line("fleet %s is restored: %s", restoring->session.trust.log.genesis.name,
                inventory_print(&restoring->inventory).text);
-    print_line("backup     made %s; what was due since counts as missed",
+    print_line("backup     made %s; runs due since then count as missed",
                print_relative(restoring->made_ms, clock_wall_ms()).text);
     print_line("this node  %s%s", restoring->name,
-               restoring->has_expelled ? ", in the place of the former one, whose key counts no more" : "");
+               restoring->has_expelled ? ", replacing the old node, whose key is revoked" : "");
     if (restoring->key.text[0])
-        print_line("your key   %s/%s; root keys are in no backup", restoring->session.trust.keys,
+        print_line("your key   %s/%s; root keys are never backed up", restoring->session.trust.keys,
                    KEYSTORE_OPERATOR_FILE);
     print_missing(missing);
     if (advice)
         print_line("next       %s", advice);
 }
 
-static void print_back(struct restoring *restoring, const char *directory)
+static void print_restored(struct restoring *restoring, const char *directory)
 {
     json_auto_t *missing = list_missing(restoring);
     inventory_count(&restoring->inventory, &restoring->session.trust.log, &restoring->table);
@@ -381,13 +383,13 @@ static void print_back(struct restoring *restoring, const char *directory)
     }
 }
 
-static int settle(struct restoring *restoring)
+static int create_node(struct restoring *restoring)
 {
     struct agent_dir dir;
     AUTO_FREE char *path = place_dir(restoring->line);
     int status = agent_dir_create(&dir, path) ? print_failure("%s", dir.why) : save(restoring, &dir);
     if (status == COMMAND_DONE)
-        print_back(restoring, path);
+        print_restored(restoring, path);
     agent_dir_close(&dir);
     return status;
 }
@@ -396,18 +398,18 @@ int restore_fleet(const struct command_line *line)
 {
     struct restoring restoring = {.line = line, .path = command_line_find(line, "from")};
     if (command_line_has(line, "fleet") || command_line_has(line, "passphrase"))
-        return print_usage("--from brings name and keys of its fleet: leave out --fleet and --passphrase");
+        return print_usage("--from restores the fleet's name and keys: omit --fleet and --passphrase");
     table_init(&restoring.table);
     directory_init(&restoring.session.directory);
-    int status = take_all(&restoring);
+    int status = load_backup(&restoring);
     if (status == COMMAND_DONE)
-        status = take_pen(&restoring);
+        status = open_signer(&restoring);
     if (status == COMMAND_DONE)
-        status = take_place(&restoring);
+        status = admit_self(&restoring);
     if (status == COMMAND_DONE)
         status = service_prepare(line);
     if (status == COMMAND_DONE)
-        status = settle(&restoring);
+        status = create_node(&restoring);
     birth_records_deinit(&restoring.records);
     buffer_deinit(&restoring.cursors);
     arena_deinit(&restoring.arena);

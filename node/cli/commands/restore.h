@@ -1,11 +1,11 @@
-// restore.h - `init --from`: a fleet comes back from a backup, with this machine as a new node of it.
+// restore.h - `init --from`: restores a fleet from a backup, with this machine as a new node.
 #ifndef NODE_CLI_COMMANDS_RESTORE_H
 #define NODE_CLI_COMMANDS_RESTORE_H
 
 #include "node/cli/command_line.h"
 #include "proto/base.h"
 
-// A command_status, said on stderr.
+// Runs the restore. Prints errors to stderr and returns a command_status.
 int restore_fleet(const struct command_line *line) WARN_UNUSED;
 
 #endif

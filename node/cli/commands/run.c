@@ -1,4 +1,4 @@
-// `run`, `cancel`: orders, carried out once by whoever owns the job.
+// the `run` and `cancel` commands. Each signs a request that the job's owner executes once.
 #include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -33,13 +33,14 @@ static int read_within(const struct command_line *line, uint64_t *ret_ms)
 {
     RETURN_IF_ERROR(option_duration(line, "within", ret_ms));
     if (*ret_ms == 0 || *ret_ms > WITHIN_MS_MAX)
-        return print_usage("--within %s: more than nothing and at most 7d",
+        return print_usage("--within %s: must be greater than 0 and at most 7d",
                            command_line_find(line, "within"));
     return COMMAND_DONE;
 }
 
-// Of a deleted job runs may still live: then the order names the life that ended.
-static struct order new_order(enum order_action action, const struct job_view *view, uint64_t within_ms)
+// Builds a request for the job in `view`. A deleted job may still have active runs, so the request then names
+// its last incarnation.
+static struct order new_request(enum order_action action, const struct job_view *view, uint64_t within_ms)
 {
     struct order order = {.action = action};
     order.life = view->row ? view->signed_.definition.life : view->dead_life - 1;
@@ -50,7 +51,7 @@ static struct order new_order(enum order_action action, const struct job_view *v
     return order;
 }
 
-static int put_order(struct session *session, struct order *order, struct record_id *ret_id)
+static int put_request(struct session *session, struct order *order, struct record_id *ret_id)
 {
     clock_entropy(order->random, sizeof order->random);
     order->stamp = sign_stamp(&session->signer);
@@ -58,26 +59,26 @@ static int put_order(struct session *session, struct order *order, struct record
     return session_put(session);
 }
 
-int run_order(struct session *session, uint64_t within_ms, struct record_id *ret_id)
+int run_request_now(struct session *session, uint64_t within_ms, struct record_id *ret_id)
 {
-    struct order order = new_order(ORDER_RUN, &session->view, within_ms);
-    return put_order(session, &order, ret_id);
+    struct order order = new_request(ORDER_RUN, &session->view, within_ms);
+    return put_request(session, &order, ret_id);
 }
 
-// ---- run --from --until: the due times of a past range, anew ----
+// ---- run --from --until: backfill the due times of a past range ----
 
 enum {
-    ROW_COUNT_MAX = 10000, // runs looked at to see what is missing
-    ORDER_COUNT_MAX = 100, // stretches of due times
+    ROW_COUNT_MAX = 10000, // most runs examined for --missing
+    ORDER_COUNT_MAX = 100, // most ranges of due times requested at once
 };
 
-struct past {
+struct backfill {
     struct preview preview;
     int64_t from_ms, until_ms;
     struct past_due {
         int64_t due_ms;
         bool is_wanted;
-    } dues[BACKFILL_COUNT_MAX]; // ascending
+    } dues[BACKFILL_COUNT_MAX]; // in ascending order
     size_t count;
 };
 
@@ -86,155 +87,156 @@ static int read_time(const struct command_line *line, const char *option, const 
 {
     const struct typed_time_context context = {zone, clock_wall_ms(), TYPED_TIME_PAST};
     if (!command_line_has(line, option))
-        return print_usage("--%s is missing: both --from and --until say which due times are meant", option);
+        return print_usage("--%s is missing: a range needs both --from and --until", option);
     return option_time(line, option, &context, ret_ms);
 }
 
-static int read_range(const struct command_line *line, struct past *past)
+static int read_range(const struct command_line *line, struct backfill *backfill)
 {
     if (command_line_has(line, "wait"))
-        return print_usage("--wait: it waits for one run; `katydid runs` shows how those of a range go");
-    RETURN_IF_ERROR(read_time(line, "from", past->preview.zone.zone, &past->from_ms));
-    RETURN_IF_ERROR(read_time(line, "until", past->preview.zone.zone, &past->until_ms));
-    if (past->until_ms < past->from_ms)
-        return print_usage("--until lies before --from");
-    if (past->until_ms > clock_wall_ms())
-        return print_usage("--until lies ahead; what is to come runs by itself");
-    if (past->until_ms % 1000 == 0) // a due time within the second that `runs` shows
-        past->until_ms = MIN_OF(past->until_ms + 999, clock_wall_ms());
+        return print_usage("--wait works only for a single run; follow a range with `katydid runs`");
+    RETURN_IF_ERROR(read_time(line, "from", backfill->preview.zone.zone, &backfill->from_ms));
+    RETURN_IF_ERROR(read_time(line, "until", backfill->preview.zone.zone, &backfill->until_ms));
+    if (backfill->until_ms < backfill->from_ms)
+        return print_usage("--until is before --from");
+    if (backfill->until_ms > clock_wall_ms())
+        return print_usage("--until is in the future; future due times run on schedule");
+    if (backfill->until_ms % 1000 == 0) // include the whole second, because `runs` shows no milliseconds
+        backfill->until_ms = MIN_OF(backfill->until_ms + 999, clock_wall_ms());
     return COMMAND_DONE;
 }
 
-static uint64_t count_dues(const struct past *past)
+static uint64_t count_dues(const struct backfill *backfill)
 {
     uint64_t count = 0;
     int64_t last_ms;
-    for (size_t i = 0; i < past->preview.due_count; i++)
-        count += trigger_count_between(due_trigger(past->preview.dues[i]), past->from_ms - 1, past->until_ms,
-                                       UINT32_MAX, &last_ms);
+    for (size_t i = 0; i < backfill->preview.due_count; i++)
+        count += trigger_count_between(due_trigger(backfill->preview.dues[i]), backfill->from_ms - 1,
+                                       backfill->until_ms, UINT32_MAX, &last_ms);
     return count;
 }
 
-static bool next(const struct past *past, int64_t after_ms, int64_t *ret_due_ms)
+static bool next_due(const struct backfill *backfill, int64_t after_ms, int64_t *ret_due_ms)
 {
     int64_t due_ms, first_ms = INT64_MAX;
-    for (size_t i = 0; i < past->preview.due_count; i++)
-        if (trigger_next(due_trigger(past->preview.dues[i]), after_ms, &due_ms))
+    for (size_t i = 0; i < backfill->preview.due_count; i++)
+        if (trigger_next(due_trigger(backfill->preview.dues[i]), after_ms, &due_ms))
             first_ms = MIN_OF(first_ms, due_ms);
     *ret_due_ms = first_ms;
-    return first_ms <= past->until_ms;
+    return first_ms <= backfill->until_ms;
 }
 
-static int list_dues(const char *job, struct past *past)
+static int list_dues(const char *job, struct backfill *backfill)
 {
-    uint64_t count = count_dues(past);
-    int64_t due_ms = past->from_ms - 1;
+    uint64_t count = count_dues(backfill);
+    int64_t due_ms = backfill->from_ms - 1;
     if (count == 0)
-        return print_failure("%s was not due then", job);
+        return print_failure("%s was not due in that range", job);
     if (count > BACKFILL_COUNT_MAX)
-        return print_failure("%s was due %llu times then, and at most %d are run at once", job,
+        return print_failure("%s was due %llu times in that range; at most %d can be requested at once", job,
                              (unsigned long long)count, BACKFILL_COUNT_MAX);
-    while (past->count < BACKFILL_COUNT_MAX && next(past, due_ms, &due_ms))
-        past->dues[past->count++] = (struct past_due){due_ms, true};
+    while (backfill->count < BACKFILL_COUNT_MAX && next_due(backfill, due_ms, &due_ms))
+        backfill->dues[backfill->count++] = (struct past_due){due_ms, true};
     return COMMAND_DONE;
 }
 
-static void take_row(struct past *past, const struct control_run *row)
+static void skip_succeeded(struct backfill *backfill, const struct control_run *row)
 {
     bool is_of_schedule = row->trigger != OCCURRENCE_ORDER && !row->part_text[0];
-    for (size_t i = 0; is_of_schedule && row->status == LEDGER_OK && i < past->count; i++)
-        if (past->dues[i].due_ms >= row->due_ms && past->dues[i].due_ms <= row->last_due_ms)
-            past->dues[i].is_wanted = false;
+    for (size_t i = 0; is_of_schedule && row->status == LEDGER_OK && i < backfill->count; i++)
+        if (backfill->dues[i].due_ms >= row->due_ms && backfill->dues[i].due_ms <= row->last_due_ms)
+            backfill->dues[i].is_wanted = false;
 }
 
-// Leaves out what ended well.
-static int find_missing(struct client *client, const char *job, struct past *past)
+// Implements --missing: deselects the due times that already have a successful run.
+static int find_missing(struct client *client, const char *job, struct backfill *backfill)
 {
     const struct control_request request = {
-        .kind = CONTROL_RUNS, .job = job, .since_ms = past->from_ms, .limit = ROW_COUNT_MAX};
+        .kind = CONTROL_RUNS, .job = job, .since_ms = backfill->from_ms, .limit = ROW_COUNT_MAX};
     struct control_reply reply;
     size_t rows = 0;
     client_send(client, &request);
     for (; client_next(client, CONTROL_REPLY_RUN, &reply); rows += !reply.is.run.is_part)
-        take_row(past, &reply.is.run);
+        skip_succeeded(backfill, &reply.is.run);
     if (client->end.exit_status != COMMAND_DONE && client->end.exit_status != COMMAND_PARTIAL)
         return client_end(client);
     if (client->end.exit_status == COMMAND_PARTIAL)
-        return print_failure("not all nodes could be asked what ran; leave out --missing to run all of them");
+        return print_failure("some nodes are unreachable, so the history is incomplete; omit --missing to "
+                             "run the whole range");
     if (rows >= ROW_COUNT_MAX)
-        return print_failure("too much has run since then to see what is missing; give a later --from");
+        return print_failure("too many runs since then to find the missing ones; use a later --from");
     return COMMAND_DONE;
 }
 
-static size_t count_stretches(const struct past *past)
+static size_t count_ranges(const struct backfill *backfill)
 {
     size_t count = 0;
-    for (size_t i = 0; i < past->count; i++)
-        count += past->dues[i].is_wanted && (i == 0 || !past->dues[i - 1].is_wanted);
+    for (size_t i = 0; i < backfill->count; i++)
+        count += backfill->dues[i].is_wanted && (i == 0 || !backfill->dues[i - 1].is_wanted);
     return count;
 }
 
-static int order_all(struct session *session, const struct past *past, struct order *order, json_t *ids,
-                     size_t *ret_count)
+static int request_ranges(struct session *session, const struct backfill *backfill, struct order *order,
+                          json_t *ids, size_t *ret_count)
 {
     struct record_id id;
-    for (size_t i = 0; i < past->count; i++) {
+    for (size_t i = 0; i < backfill->count; i++) {
         size_t first = i;
-        if (!past->dues[i].is_wanted)
+        if (!backfill->dues[i].is_wanted)
             continue;
-        while (i + 1 < past->count && past->dues[i + 1].is_wanted)
+        while (i + 1 < backfill->count && backfill->dues[i + 1].is_wanted)
             i++;
         *ret_count += i + 1 - first;
-        order->from_ms = past->dues[first].due_ms;
-        order->until_ms = past->dues[i].due_ms;
-        RETURN_IF_ERROR(put_order(session, order, &id));
+        order->from_ms = backfill->dues[first].due_ms;
+        order->until_ms = backfill->dues[i].due_ms;
+        RETURN_IF_ERROR(put_request(session, order, &id));
         json_array_append_new(ids, document_hex(&id, sizeof id));
     }
     return COMMAND_DONE;
 }
 
-static int order_past(const struct command_line *line, struct session *session, const struct past *past,
-                      struct order *order)
+static int request_backfill(const struct command_line *line, struct session *session,
+                            const struct backfill *backfill, struct order *order)
 {
     const char *job = name_short_job(session->view.job);
     json_auto_t *ids = json_array();
     size_t count = 0;
-    RETURN_IF_ERROR(order_all(session, past, order, ids, &count));
+    RETURN_IF_ERROR(request_ranges(session, backfill, order, ids, &count));
     if (command_line_has(line, "json"))
         document_print(json_pack("{s:s, s:I, s:O}", "name", job, "count", (json_int_t)count, "orders", ids));
     else
-        print_line("asked for %zu run%s of %s, one after another; `katydid runs %s` shows them", count,
+        print_line("requested %zu run%s of %s, one after another; `katydid runs %s` shows them", count,
                    count == 1 ? "" : "s", job, job);
     return COMMAND_DONE;
 }
 
-static void past_free(struct past **past)
+static void backfill_free(struct backfill **backfill)
 {
-    preview_close(&(*past)->preview);
-    free(*past);
+    preview_close(&(*backfill)->preview);
+    free(*backfill);
 }
 
-// `order` is an order to run the job now. One is signed for each stretch of due times; with --missing there
-// may be several.
-static int run_past(const struct command_line *line, struct session *session, struct order *order)
+// Backfills a past range. Signs one copy of the run request `order` for each contiguous range of due times;
+// with --missing there may be several.
+static int run_backfill(const struct command_line *line, struct session *session, struct order *order)
 {
     const struct job_view *view = &session->view;
-    CLEANUP(past_free) struct past *past = base_alloc(1, sizeof *past);
+    CLEANUP(backfill_free) struct backfill *backfill = base_alloc(1, sizeof *backfill);
     struct preview_error error;
     const struct definition *definition = &view->signed_.definition;
-    if (preview_open_definition(definition, job_time_zone_name(definition), &past->preview, &error))
+    if (preview_open_definition(definition, job_time_zone_name(definition), &backfill->preview, &error))
         return print_failure("trigger %zu: %s", error.index + 1, error.error.text);
-    RETURN_IF_ERROR(read_range(line, past));
-    RETURN_IF_ERROR(list_dues(name_short_job(view->job), past));
+    RETURN_IF_ERROR(read_range(line, backfill));
+    RETURN_IF_ERROR(list_dues(name_short_job(view->job), backfill));
     if (command_line_has(line, "missing"))
-        RETURN_IF_ERROR(find_missing(&session->client, view->job, past));
-    if (count_stretches(past) == 0)
-        print_notice("nothing is missing: all of it ended well");
-    else if (count_stretches(past) > ORDER_COUNT_MAX)
-        return print_failure("what is missing lies in %zu stretches, and at most %d are ordered at once",
-                             count_stretches(past), ORDER_COUNT_MAX);
+        RETURN_IF_ERROR(find_missing(&session->client, view->job, backfill));
+    if (count_ranges(backfill) == 0)
+        print_notice("nothing is missing: every run in the range succeeded");
+    else if (count_ranges(backfill) > ORDER_COUNT_MAX)
+        return print_failure("the missing runs form %zu ranges; at most %d can be requested at once",
+                             count_ranges(backfill), ORDER_COUNT_MAX);
     else
-        return order_past(line, session, past, order);
+        return request_backfill(line, session, backfill, order);
     return COMMAND_DONE;
 }
 
@@ -261,9 +263,10 @@ static json_t *end_document(const struct control_run *row, const struct part_row
     return object;
 }
 
-// A job that runs on each node has an end for each. They are shown like the parts of one, for which the first
-// that is not ok stands.
-static struct control_run sum_up(const struct part_rows *ends, struct part_rows *parts, struct reason *reason)
+// Summarizes a job that runs on every node and so has one result per node. Adds each result to `parts` as a
+// task, and returns a row with the status of the first one that is not ok.
+static struct control_run summarize(const struct part_rows *ends, struct part_rows *parts,
+                                    struct reason *reason)
 {
     const struct control_run *worst = ends->rows;
     size_t ok_count = 0;
@@ -287,7 +290,7 @@ static struct control_run sum_up(const struct part_rows *ends, struct part_rows 
 static int show_end(const struct part_rows *ends, struct part_rows *parts, json_t *document)
 {
     struct reason reason;
-    const struct control_run end = ends->count == 1 ? ends->rows[0] : sum_up(ends, parts, &reason);
+    const struct control_run end = ends->count == 1 ? ends->rows[0] : summarize(ends, parts, &reason);
     if (document)
         json_object_update_new(document, end_document(&end, parts));
     else
@@ -300,12 +303,12 @@ static int wait_for_end(struct client *client, const struct record_id *order, js
     const struct print_text id = print_hex(order, HASH_SIZE);
     struct control_reply reply;
     CLEANUP(part_rows_deinit) struct part_rows ends = {0}, parts = {0};
-    client->waits_for_ever = true;
+    client->no_timeout = true;
     client_send(client, &(struct control_request){.kind = CONTROL_WAIT, .run = id.text});
     while (client_next(client, CONTROL_REPLY_RUN, &reply)) {
         struct control_run *row = &reply.is.run;
         if (!row->is_part)
-            row->part_text = row->node[0] ? row->node : row->owner; // what never started has no node
+            row->part_text = row->node[0] ? row->node : row->owner; // a run that never started has no node
         part_rows_add(row->is_part ? &parts : &ends, row);
     }
     return ends.count ? show_end(&ends, &parts, document) : client_end(client);
@@ -315,14 +318,14 @@ static int run(const struct command_line *line, struct session *session, uint64_
 {
     const struct job_view *view = &session->view;
     bool is_json = command_line_has(line, "json");
-    struct order order = new_order(ORDER_RUN, view, within_ms);
+    struct order order = new_request(ORDER_RUN, view, within_ms);
     struct order_options options;
     struct record_id id;
     RETURN_IF_ERROR(order_options_read(line, session, &options, &order));
     if (command_line_has(line, "from") || command_line_has(line, "until") ||
         command_line_has(line, "missing"))
-        return run_past(line, session, &order);
-    int status = put_order(session, &order, &id);
+        return run_backfill(line, session, &order);
+    int status = put_request(session, &order, &id);
     if (status != COMMAND_DONE || session->is_printing)
         return status;
     json_t *document = is_json ? json_pack("{s:s, s:o}", "name", name_short_job(view->job), "order",
@@ -331,7 +334,7 @@ static int run(const struct command_line *line, struct session *session, uint64_
     if (command_line_has(line, "wait"))
         status = wait_for_end(&session->client, &id, document);
     else if (!is_json)
-        print_line("asked for a run of %s; `katydid runs %s` shows it", name_short_job(view->job),
+        print_line("requested a run of %s; `katydid runs %s` shows it", name_short_job(view->job),
                    name_short_job(view->job));
     if (is_json)
         document_print(document);
@@ -344,7 +347,7 @@ int commands_run(const struct command_line *line)
     uint64_t within_ms = WITHIN_MS_DEFAULT;
     if (command_line_has(line, "print-records") &&
         (command_line_has(line, "wait") || command_line_has(line, "from")))
-        return print_usage("--print-records goes neither with --wait nor with --from");
+        return print_usage("--print-records cannot be combined with --wait or --from");
     RETURN_IF_ERROR(read_within(line, &within_ms));
     RETURN_IF_ERROR(session_open_job(line, SCOPE_TRIGGER, &session));
     if (session.view.row->paused)
@@ -355,26 +358,27 @@ int commands_run(const struct command_line *line)
 
 // ---- cancel ----
 
-static int cancel(const struct command_line *line, struct session *session, const struct run_id *meant)
+static int cancel(const struct command_line *line, struct session *session, const struct run_id *target)
 {
     const struct job_view *view = &session->view;
     struct record_id record_id;
-    const struct print_text id = print_hex(meant, meant ? RUN_ID_SIZE : 0);
-    struct order order = new_order(ORDER_CANCEL, view, WITHIN_MS_DEFAULT);
-    if (meant)
-        order.run = *meant;
-    RETURN_IF_ERROR(put_order(session, &order, &record_id));
+    const struct print_text id = print_hex(target, target ? RUN_ID_SIZE : 0);
+    struct order order = new_request(ORDER_CANCEL, view, WITHIN_MS_DEFAULT);
+    if (target)
+        order.run = *target;
+    RETURN_IF_ERROR(put_request(session, &order, &record_id));
     if (command_line_has(line, "json"))
         document_print(json_pack("{s:s, s:o, s:o}", "name", name_short_job(view->job), "run",
                                  document_text_or_null(id.text), "order",
                                  document_hex(&record_id, sizeof record_id)));
     else
-        print_line("asked to cancel %s%s%.8s", name_short_job(view->job), meant ? ", run " : "", id.text);
+        print_line("requested cancellation of %s%s%.8s", name_short_job(view->job), target ? ", run " : "",
+                   id.text);
     return COMMAND_DONE;
 }
 
-// Nothing is left of a run that has ended, unless another attempt follows it: then that is meant. A
-// rollout that has stopped is still to be given up.
+// Returns true if nothing is left to cancel. A finished run can still be cancelled if a retry is pending or
+// if it is a halted rollout.
 static bool has_ended(const struct control_run *row, const struct job_view *view)
 {
     bool rolls = view->row && view->signed_.definition.parts.kind == PARTS_ROLLING;
@@ -384,14 +388,15 @@ static bool has_ended(const struct control_run *row, const struct job_view *view
                                                            row->status, row->ended_ms));
 }
 
-// What a person may cancel: a job, or what still runs of a deleted one.
+// Looks up the job to cancel and checks permission. A deleted job is accepted, because it may still have
+// active runs.
 static int open_job(struct session *session, const char *job)
 {
     const struct job_view *view = &session->view;
     char namespace_name[NAME_ROOM], name[NAME_ROOM];
     RETURN_IF_ERROR(session_find_job(session, job));
     if (!view->row && !view->dead_life)
-        return client_end(&session->client); // which says so
+        return client_end(&session->client); // prints the agent's "not found" error
     if (name_split_job(view->job, namespace_name, name))
         RETURN_IF_ERROR(sign_check(&session->signer, SCOPE_TRIGGER, namespace_name, NULL));
     return COMMAND_DONE;
@@ -410,6 +415,6 @@ int commands_cancel(const struct command_line *line)
     }
     RETURN_IF_ERROR(open_job(&session, ref.job));
     if (has_ended(&row, &session.view))
-        return print_failure("run %s has ended already: %s", ref.run, ledger_status_text(row.status));
+        return print_failure("run %s has already ended: %s", ref.run, ledger_status_text(row.status));
     return cancel(line, &session, ref.run[0] ? &row.run : NULL);
 }

@@ -1,10 +1,11 @@
-// run.h - ordering a run, for other commands than `run`.
+// run.h - run requests, for use by commands other than `run`.
 #ifndef NODE_CLI_COMMANDS_RUN_H
 #define NODE_CLI_COMMANDS_RUN_H
 
 #include "node/cli/agent/session.h"
 
-// Of the job in the session's view, to start within so long. A command_status, said on stderr.
-int run_order(struct session *session, uint64_t within_ms, struct record_id *ret_id) WARN_UNUSED;
+// Requests a manual run of the session's job, to start within `within_ms`. Prints errors to stderr and
+// returns a command_status.
+int run_request_now(struct session *session, uint64_t within_ms, struct record_id *ret_id) WARN_UNUSED;
 
 #endif

@@ -1,5 +1,6 @@
-// `runs`: history, one row per due time (or per stretch of due times that went alike), and below it one for
-// each of its parts; where all jobs are listed, only for those that are not ok.
+// the `runs` command: prints run history, one row per due time or per range of due times with the same
+// outcome. The tasks of a fan-out run follow its row; when all jobs are listed, only tasks that are not ok
+// are shown.
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -28,22 +29,23 @@ enum {
 struct list {
     struct zone_file zone;
     struct part_rows runs;
-    struct queues queues; // of the nodes of open rows
+    struct queues queues; // queues of the nodes that have unfinished runs
     bool is_long;
-    size_t id_size;      // hexadecimal digits that tell all ids apart
-    bool has_job;        // one job only: no column for it
-    bool has_seconds;    // of some due time: then all show them
-    bool has_triggers;   // several of one job: then each row names its own
-    const char *problem; // what is amiss with the one job; NULL: nothing
+    size_t id_size;      // hex digits needed to make all run ids distinct
+    bool has_job;        // only one job is listed, so the JOB column is omitted
+    bool has_seconds;    // some due time has nonzero seconds, so all rows show seconds
+    bool has_triggers;   // a job has several triggers, so each row names its trigger
+    const char *problem; // the listed job's problem, or NULL if none
 };
 
-static const struct control_turn *find_turn(const struct list *list, const struct control_run *row)
+static const struct control_queue_entry *find_turn(const struct list *list, const struct control_run *row)
 {
     return row->status == LEDGER_OPEN && row->has_run ? queues_find_run(&list->queues, row->node, &row->run)
                                                       : NULL;
 }
 
-// Only its node knows where an open run stands in the queue.
+// Adds queue state to the unfinished runs. Only the node that holds a run knows its queue position, so those
+// nodes are queried.
 static void add_turns(const struct client *client, const char *job, struct list *list)
 {
     const char **nodes = base_alloc(list->runs.count + 1, sizeof *nodes);
@@ -53,11 +55,11 @@ static void add_turns(const struct client *client, const char *job, struct list 
             !list->runs.rows[i].part_count)
             nodes[count++] = list->runs.rows[i].node;
     if (count)
-        queues_ask_beside(client, job, nodes, count, &list->queues);
+        queues_fetch_extra(client, job, nodes, count, &list->queues);
     free(nodes);
     for (struct control_run *row = list->runs.rows; count && row < list->runs.rows + list->runs.count;
          row++) {
-        const struct control_turn *turn = find_turn(list, row);
+        const struct control_queue_entry *turn = find_turn(list, row);
         if (!turn)
             continue;
         row->usage.waited_ms = turn->waited_ms;
@@ -69,7 +71,7 @@ static void add_turns(const struct client *client, const char *job, struct list 
     }
 }
 
-// How many leading digits two ids share.
+// Returns the number of leading hex digits that two ids share.
 static size_t shared_digits(const struct run_id *a, const struct run_id *b)
 {
     size_t i = 0;
@@ -106,7 +108,7 @@ static struct print_text describe_time(const struct list *list, int64_t at_ms)
     return (list->has_seconds ? local_time_exact : local_time_short)(list->zone.zone, at_ms, clock_wall_ms());
 }
 
-// Positive: it came later than it was predicted.
+// Formats the prediction error; positive means later than predicted.
 static struct print_text describe_error(int64_t at_ms, int64_t predicted_ms)
 {
     if (!at_ms || !predicted_ms)
@@ -130,7 +132,7 @@ static void add_row(const struct list *list, const struct control_run *row, stru
 {
     struct print_text due = describe_time(list, row->due_ms), late = {"-"}, took = {"-"};
     int64_t late_ms =
-        row->started_ms - row->due_ms - (int64_t)row->jitter_ms; // what jitter puts off is not late
+        row->started_ms - row->due_ms - (int64_t)row->jitter_ms; // jitter does not count as lateness
     if (row->started_ms && row->due_ms)
         late = print_format("+%s", print_duration(MAX_OF(late_ms, 0)).text);
     if (control_run_took_ms(row) >= 0)
@@ -143,11 +145,11 @@ static void add_row(const struct list *list, const struct control_run *row, stru
         grid_add_format(grid, "%s to %s (%llu)", due.text, describe_time(list, row->last_due_ms).text,
                         (unsigned long long)row->count);
     else
-        grid_add_format(grid, "%s%s%s%s", due.text, row->trigger == 0xffff ? " (by hand)" : "",
+        grid_add_format(grid, "%s%s%s%s", due.text, row->trigger == 0xffff ? " (manual)" : "",
                         row->part_text[0] ? ", " : "", row->part_text);
     grid_add_colour(grid, ledger_status_text(row->status), terminal_colour_of(row->status));
     if (row->part_count)
-        grid_add_format(grid, "%u part%s", (unsigned)row->part_count, row->part_count == 1 ? "" : "s");
+        grid_add_format(grid, "%u task%s", (unsigned)row->part_count, row->part_count == 1 ? "" : "s");
     else
         grid_add(grid, row->node[0] ? row->node : "-");
     grid_add(grid, late.text);
@@ -159,7 +161,8 @@ static void add_row(const struct list *list, const struct control_run *row, stru
     if (list->has_triggers)
         grid_add(grid, row->trigger_text[0] ? row->trigger_text : "-");
     const struct reason_text reason = local_time_reason(list->zone.zone, row->reason, clock_wall_ms());
-    grid_add(grid, row->part_count && row->status == LEDGER_OK ? "" : reason.text); // that all of them are
+    // Omit the redundant "all tasks ok"
+    grid_add(grid, row->part_count && row->status == LEDGER_OK ? "" : reason.text);
 }
 
 static bool differ(const struct control_run *a, const struct control_run *b)
@@ -253,12 +256,13 @@ static int show(const struct command_line *line, struct client *client, struct c
         print_notice("nothing has run: %s", reason_text(list->problem).text);
     else if (is_empty)
         print_notice("nothing %s", request->failed       ? "failed"
-                                   : request->duplicates ? "ran twice lately"
+                                   : request->duplicates ? "ran twice recently"
                                                          : "has been due yet");
     return client_end(client);
 }
 
-// Times of one job are those of its zone, as `why` reads them.
+// Selects the display time zone. A single job's times are shown in the job's zone, which is also how `why`
+// parses them.
 static int open_zone(const struct command_line *line, struct session *session, const char *job,
                      struct list *list)
 {

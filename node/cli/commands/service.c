@@ -1,5 +1,5 @@
-// `service`: the agent starts with the machine. Each step looks at what is there, so `install` may be typed
-// again at any time: after one that failed halfway, or by a newer program, which is an upgrade.
+// the `service` command: installs the agent as a system service that starts at boot. Every step is
+// idempotent, so `install` can be repeated after a failure, or run from a newer binary to upgrade.
 #include "node/cli/commands/service.h"
 
 #include <errno.h>
@@ -31,10 +31,10 @@
 
 enum {
     START_WAIT_MS = 30000,
-    SAID_SIZE_MAX = 4096,
+    OUTPUT_SIZE_MAX = 4096,
 };
 
-// As shadow, BusyBox and OpenWrt have it.
+// Shell script that creates the system user, with variants for shadow-utils, BusyBox and OpenWrt.
 static const char MAKE_USER[] =
     "if command -v useradd >/dev/null; then"
     " grep -q ^katydid: /etc/group || groupadd --system katydid;"
@@ -47,12 +47,12 @@ struct service {
     const struct command_line *line;
     const struct manager *manager;
     char directory[PATH_MAX];
-    char program[PATH_MAX]; // that the manager starts
+    char program[PATH_MAX]; // executable that the service manager starts
     bool is_quiet;
     bool runs;
 };
 
-PRINTF_LIKE(2, 3) static void say(const struct service *service, const char *format, ...)
+PRINTF_LIKE(2, 3) static void report(const struct service *service, const char *format, ...)
 {
     char text[2 * PATH_MAX];
     FORMAT_TEXT(text, format);
@@ -60,39 +60,41 @@ PRINTF_LIKE(2, 3) static void say(const struct service *service, const char *for
         print_line("%s", text);
 }
 
-// ---- other programs ----
+// ---- running shell commands ----
 
-// True when it went well. `said` gets what it wrote, as one line. Root may have come by su, without sbin.
-static bool try_shell(const char *command, struct buffer *said)
+// Runs a shell command and returns true on success. Its output is stored in `captured` as one line. PATH is
+// extended because `su` may omit the sbin directories.
+static bool try_shell(const char *command, struct buffer *captured)
 {
-    AUTO_FREE char *whole =
+    AUTO_FREE char *full =
         print_new("PATH=\"$PATH:/usr/sbin:/usr/bin:/sbin:/bin\"; { %s; } </dev/null 2>&1", command);
-    FILE *output = popen(whole, "re");
-    for (int letter; output && (letter = fgetc(output)) != EOF;)
-        if (said->size < SAID_SIZE_MAX)
-            buffer_add_u8(said, letter == '\n' ? ' ' : (uint8_t)letter);
-    while (said->size && said->data[said->size - 1] == ' ')
-        said->size--;
-    buffer_add_u8(said, 0);
+    FILE *output = popen(full, "re");
+    for (int byte; output && (byte = fgetc(output)) != EOF;)
+        if (captured->size < OUTPUT_SIZE_MAX)
+            buffer_add_u8(captured, byte == '\n' ? ' ' : (uint8_t)byte);
+    while (captured->size && captured->data[captured->size - 1] == ' ')
+        captured->size--;
+    buffer_add_u8(captured, 0);
     return output && pclose(output) == 0;
 }
 
-static bool holds(const char *command)
+static bool succeeds(const char *command)
 {
-    CLEANUP(buffer_deinit) struct buffer said = {0};
-    return try_shell(command, &said);
+    CLEANUP(buffer_deinit) struct buffer captured = {0};
+    return try_shell(command, &captured);
 }
 
 static int run_shell(const char *command, const char *failure)
 {
-    CLEANUP(buffer_deinit) struct buffer said = {0};
-    return try_shell(command, &said) ? COMMAND_DONE
-                                     : print_failure("%s: %s", failure, (const char *)said.data);
+    CLEANUP(buffer_deinit) struct buffer captured = {0};
+    return try_shell(command, &captured) ? COMMAND_DONE
+                                         : print_failure("%s: %s", failure, (const char *)captured.data);
 }
 
 // ---- files ----
 
-// One that was moved there may still be its downloader's, or be closed to the user katydid.
+// Returns true if `path` already has this content, is owned by root and is executable by everyone. A binary
+// that was moved there may still belong to the user who downloaded it, or be unreadable for the user katydid.
 static bool is_installed(const char *path, struct bytes content)
 {
     struct stat status;
@@ -107,25 +109,25 @@ static bool is_installed(const char *path, struct bytes content)
 static int put_file(const char *path, struct bytes content, mode_t mode)
 {
     struct file_update update = {.directory = AT_FDCWD, .path = path, .is_sole_writer = true};
-    int error = file_make_above(path, 0755);
+    int error = file_make_parents(path, 0755);
     if (!error)
         error = file_update_write(&update, content, mode, (uid_t)-1, (gid_t)-1);
-    return error ? print_failure("%s cannot be written: %s", path, strerror(-error)) : COMMAND_DONE;
+    return error ? print_failure("cannot write %s: %s", path, strerror(-error)) : COMMAND_DONE;
 }
 
-// ---- what is there ----
+// ---- inspecting the system ----
 
 static int find_directory(struct service *service)
 {
     char here[PATH_MAX] = "", *given = place_dir(service->line);
     bool is_relative = given[0] != '/' && getcwd(here, sizeof here);
-    AUTO_FREE char *whole = print_new("%s%s%s", here, is_relative ? "/" : "", given);
-    snprintf(service->directory, sizeof service->directory, "%s", whole);
+    AUTO_FREE char *full = print_new("%s%s%s", here, is_relative ? "/" : "", given);
+    snprintf(service->directory, sizeof service->directory, "%s", full);
     free(given);
     if (!manager_is_plain_path(service->directory))
-        return print_failure("%s cannot stand in the file of a service: choose a --dir of letters, digits "
-                             "and / . _ + -",
-                             service->directory);
+        return print_failure(
+            "%s cannot be used in a service file: choose a --dir of letters, digits and / . _ + -",
+            service->directory);
     return COMMAND_DONE;
 }
 
@@ -133,14 +135,15 @@ static int find_manager(struct service *service, const char *name)
 {
     service->manager = name ? manager_find(name) : manager_find_running();
     if (!service->manager && name)
-        return print_usage("no service manager is called %s; there are systemd, openrc and procd", name);
+        return print_usage("unknown service manager %s; expected systemd, openrc or procd", name);
     if (!service->manager)
-        return print_failure("none of systemd, OpenRC and procd runs here: have `katydid agent` started by "
-                             "what starts programs on this machine; in a container it is the command");
+        return print_failure("no systemd, OpenRC or procd is running: start `katydid agent` from this "
+                             "machine's init system, or as the command of a container");
     return COMMAND_DONE;
 }
 
-// Root will run it at each boot: so it stays only where programs are kept, and nobody else can replace it.
+// Chooses the executable path for the service. Root runs it at every boot, so the current path is kept only
+// if it is a system directory that other users cannot write to.
 static void find_program(struct service *service)
 {
     static const char *const KEPT[] = {PACKAGED_PROGRAM, "/usr/sbin/katydid", "/usr/local/sbin/katydid"};
@@ -159,9 +162,9 @@ static int open_service(const struct command_line *line, const char *manager, st
     RETURN_IF_ERROR(find_manager(ret_service, manager));
     RETURN_IF_ERROR(find_directory(ret_service));
     if (geteuid() != 0)
-        return print_failure("only root makes and removes services: type it again with sudo in front");
+        return print_failure("only root can install or remove services: run this again with sudo");
     if (manager_has_foreign_file(ret_service->manager))
-        return print_failure("%s was not made by katydid and is left as it is: move it away first",
+        return print_failure("%s was not created by katydid and was not changed: move it away first",
                              ret_service->manager->file);
     umask(022);
     find_program(ret_service);
@@ -170,7 +173,7 @@ static int open_service(const struct command_line *line, const char *manager, st
 
 static bool is_managed(const struct service *service)
 {
-    return access(service->manager->sign, F_OK) == 0;
+    return access(service->manager->marker, F_OK) == 0;
 }
 
 static bool has_node(const struct service *service)
@@ -190,21 +193,22 @@ static bool has_agent(const struct service *service)
 
 // ---- install ----
 
-// A machine has one service, and it is not taken from the node that has it.
+// Fails if the service is already installed for another node. A machine has only one katydid service.
 static int check_same_node(const struct service *service)
 {
     if (access(service->manager->file, F_OK) == 0 && !manager_serves(service->manager, service->directory))
-        return print_failure("%s is for another node than that of %s: `katydid service remove` first",
-                             service->manager->file, service->directory);
+        return print_failure(
+            "%s belongs to a node other than the one in %s: run `katydid service remove` first",
+            service->manager->file, service->directory);
     return COMMAND_DONE;
 }
 
-static int check_not_by_hand(const struct service *service)
+static int check_no_manual_agent(const struct service *service)
 {
-    if (has_agent(service) && !(is_managed(service) && holds(service->manager->is_active)))
-        return print_failure("an agent that was started by hand runs at %s: end it first, with "
-                             "kill $(cat %s/lock)",
-                             service->directory, service->directory);
+    if (has_agent(service) && !(is_managed(service) && succeeds(service->manager->is_active)))
+        return print_failure(
+            "an agent started by hand is running in %s: stop it first with kill $(cat %s/lock)",
+            service->directory, service->directory);
     return COMMAND_DONE;
 }
 
@@ -212,18 +216,19 @@ static int make_user(const struct service *service)
 {
     if (getpwnam(AGENT_DIR_NETWORK_USER))
         return COMMAND_DONE;
-    RETURN_IF_ERROR(run_shell(MAKE_USER, "the system user katydid cannot be made"));
-    say(service, "made the system user katydid");
+    RETURN_IF_ERROR(run_shell(MAKE_USER, "cannot create the system user katydid"));
+    report(service, "created the system user katydid");
     return COMMAND_DONE;
 }
 
-// Of a node that is older than the user. Not while its agent runs.
-static int hand_over_net(const struct service *service)
+// Gives the network directory to the system user, for a node created before that user existed. Does nothing
+// while the agent is running.
+static int chown_net(const struct service *service)
 {
     struct agent_dir dir;
     int outcome = agent_dir_open(&dir, service->directory), status = COMMAND_DONE;
     if (outcome == 0)
-        outcome = agent_dir_give_net(&dir);
+        outcome = agent_dir_chown_net(&dir);
     if (outcome == AGENT_DIR_REFUSED)
         status = print_failure("%s", dir.why);
     agent_dir_close(&dir);
@@ -235,26 +240,27 @@ static int put_program(const struct service *service)
     CLEANUP(buffer_deinit) struct buffer own = {0};
     int error = file_load("/proc/self/exe", SIZE_MAX - 1, &own);
     if (error)
-        return print_failure("this program cannot be read: %s", strerror(-error));
+        return print_failure("cannot read this executable: %s", strerror(-error));
     if (!is_installed(service->program, buffer_view(&own))) {
         RETURN_IF_ERROR(put_file(service->program, buffer_view(&own), 0755));
-        say(service, "copied this program to %s", service->program);
+        report(service, "copied this program to %s", service->program);
     }
     return COMMAND_DONE;
 }
 
-// A convenience: nothing fails for want of it.
+// Installs bash completion. Errors are ignored, because it is optional.
 static void put_completion(const struct service *service)
 {
     if (access("/usr/share/bash-completion/bash_completion", F_OK) != 0 ||
         access("/usr/share/bash-completion/completions/katydid", F_OK) == 0 ||
-        file_make_above(COMPLETION, 0755) != 0)
+        file_make_parents(COMPLETION, 0755) != 0)
         return;
     AUTO_FREE char *command = print_new("%s completion bash > " COMPLETION, service->program);
-    (void)holds(command);
+    (void)succeeds(command);
 }
 
-// Also where there is no needrestart yet. One of the machine's owner stays.
+// Installs a needrestart hook that reloads the service instead of restarting it, even if needrestart is not
+// installed yet. An existing hook is kept.
 static int put_hook(const struct service *service)
 {
     static const char TEXT[] =
@@ -274,10 +280,10 @@ static int put_unit(const struct service *service)
     CLEANUP(buffer_deinit) struct buffer text = {0};
     manager_write(manager, service->program, service->directory, &text);
     RETURN_IF_ERROR(put_file(manager->file, buffer_view(&text), manager->mode));
-    return run_shell(manager->notice, "the service manager does not read it");
+    return run_shell(manager->reload, "the service manager cannot load the service file");
 }
 
-// Only systemd waits by itself.
+// Waits until the agent answers; returns false on timeout. Only systemd waits for a service to be ready.
 static bool await_agent(const struct service *service)
 {
     const struct control_request request = {.kind = CONTROL_STATUS, .local = true};
@@ -293,15 +299,15 @@ static bool await_agent(const struct service *service)
     return false;
 }
 
-static int go_over(const struct service *service)
+static int upgrade_agent(const struct service *service)
 {
-    CLEANUP(buffer_deinit) struct buffer said = {0};
+    CLEANUP(buffer_deinit) struct buffer captured = {0};
     AUTO_FREE char *command = print_new("%s restart --dir %s", service->program, service->directory);
-    bool is_done = try_shell(command, &said);
+    bool is_done = try_shell(command, &captured);
     if (is_done)
-        say(service, "%s", (const char *)said.data);
+        report(service, "%s", (const char *)captured.data);
     else
-        print_failure("installed, but the agent is the one of before; %s", (const char *)said.data);
+        print_failure("installed, but the old agent is still running; %s", (const char *)captured.data);
     return is_done ? COMMAND_DONE : COMMAND_FAILED;
 }
 
@@ -311,21 +317,22 @@ static int start(struct service *service)
         return COMMAND_DONE;
     service->runs = true;
     if (has_agent(service))
-        return go_over(service);
-    (void)holds(service->manager->stop); // it may count as started, though its agent has ended
-    if (holds(service->manager->start) && await_agent(service))
+        return upgrade_agent(service);
+    (void)succeeds(
+        service->manager->stop); // the manager may consider it started although the agent has exited
+    if (succeeds(service->manager->start) && await_agent(service))
         return COMMAND_DONE;
-    return print_failure("the service is installed, but its agent does not start; `%s` says why",
+    return print_failure("the service is installed, but its agent did not start; see `%s`",
                          service->manager->log);
 }
 
 static int install(struct service *service)
 {
     RETURN_IF_ERROR(check_same_node(service));
-    RETURN_IF_ERROR(check_not_by_hand(service));
+    RETURN_IF_ERROR(check_no_manual_agent(service));
     RETURN_IF_ERROR(make_user(service));
     if (has_node(service))
-        RETURN_IF_ERROR(hand_over_net(service));
+        RETURN_IF_ERROR(chown_net(service));
     RETURN_IF_ERROR(put_program(service));
     RETURN_IF_ERROR(put_unit(service));
     RETURN_IF_ERROR(put_hook(service));
@@ -333,14 +340,14 @@ static int install(struct service *service)
     RETURN_IF_ERROR(start(service));
     put_completion(service);
     if (service->manager->warning)
-        say(service, "%s", service->manager->warning);
+        report(service, "%s", service->manager->warning);
     if (service->runs)
-        say(service, "the service katydid runs, and starts with the machine; its log: %s",
-            service->manager->log);
+        report(service, "the katydid service is running and starts at boot; its log: %s",
+               service->manager->log);
     else if (has_node(service))
-        say(service, "the service katydid starts with the machine");
+        report(service, "the katydid service starts at boot");
     else
-        say(service, "the service katydid waits for a node: katydid init --service, or join - --service");
+        report(service, "the katydid service needs a node: katydid init --service, or join - --service");
     return COMMAND_DONE;
 }
 
@@ -363,7 +370,7 @@ int service_finish(const struct command_line *line)
     if (status == COMMAND_DONE)
         status = install(&service);
     if (status != COMMAND_DONE)
-        print_notice("the node is made; once that is mended, type: katydid service install");
+        print_notice("the node was created; fix the problem above, then run: katydid service install");
     return status;
 }
 
@@ -384,27 +391,27 @@ void service_retire(const char *directory)
     const struct manager *manager = manager_find_running();
     if (!manager || !manager_serves(manager, directory))
         return;
-    (void)holds(manager->stop); // OpenRC and procd start an agent again, however it has ended
-    print_notice("its service has nothing to run now; `katydid service remove` takes that away");
+    (void)succeeds(manager->stop); // OpenRC and procd restart the agent whatever its exit status
+    print_notice("its service has nothing to run now; remove it with `katydid service remove`");
 }
 
 static int remove_service(struct service *service)
 {
     const struct manager *manager = service->manager;
     if (access(manager->file, F_OK) != 0 && !manager_has_package(manager))
-        return print_status(COMMAND_NOT_FOUND, "there is no service katydid here; nothing was changed");
+        return print_status(COMMAND_NOT_FOUND, "the katydid service is not installed; nothing was changed");
     RETURN_IF_ERROR(run_shell(manager->disable, "the service cannot be disabled"));
     if (is_managed(service))
         RETURN_IF_ERROR(run_shell(manager->stop, "the service cannot be stopped"));
     if (unlink(manager->file) != 0 && errno != ENOENT)
         return print_failure("%s cannot be removed: %s", manager->file, strerror(errno));
-    RETURN_IF_ERROR(run_shell(manager->notice, "the service manager does not forget it"));
+    RETURN_IF_ERROR(run_shell(manager->reload, "the service manager cannot reload its configuration"));
     unlink(COMPLETION);
-    (void)holds("grep -q '" MANAGER_MARK "' " HOOK " && rm " HOOK " && rmdir " HOOKS " /etc/needrestart");
-    say(service, "the service katydid is stopped and removed; the program and the user katydid stay");
+    (void)succeeds("grep -q '" MANAGER_MARK "' " HOOK " && rm " HOOK " && rmdir " HOOKS " /etc/needrestart");
+    report(service, "the katydid service is stopped and removed; the program and the user katydid remain");
     if (has_node(service))
-        say(service, "so does the node in %s: its fleet sees it as away until `katydid expel`",
-            service->directory);
+        report(service, "the node in %s also remains: its fleet sees it as offline until `katydid expel`",
+               service->directory);
     return COMMAND_DONE;
 }
 
@@ -434,10 +441,9 @@ int commands_service(const struct command_line *line)
         return show(line, manager);
     bool installs = strcmp(action, "install") == 0;
     if (!installs && strcmp(action, "remove") != 0)
-        return print_usage(
-            "service %s: there are install, remove and show; `katydid restart` starts the agent "
-            "anew, and the service manager stops it",
-            action);
+        return print_usage("service %s: expected install, remove or show; restart the agent with `katydid "
+                           "restart`, and stop it with the service manager",
+                           action);
     RETURN_IF_ERROR(open_service(line, manager, &service));
     RETURN_IF_ERROR(installs ? install(&service) : remove_service(&service));
     if (service.is_quiet)

@@ -1,21 +1,24 @@
-// service.h - what `init --service`, `join --service` and `leave` need of `service`.
+// service.h - system service helpers for `init --service`, `join --service` and `leave`.
 //
-// An int is a command_status, said on stderr; then nothing is done where the line has no --service.
+// Functions that return int print errors to stderr and return a command_status. They do nothing without
+// --service.
 #ifndef NODE_CLI_COMMANDS_SERVICE_H
 #define NODE_CLI_COMMANDS_SERVICE_H
 
 #include "node/cli/command_line.h"
 #include "proto/base.h"
 
-// Before a node is made and a token is used up: refuses where no service can be had, and makes its user.
+// Checks that a service can be installed and creates its system user. Call before creating the node or using
+// up a token.
 int service_prepare(const struct command_line *line) WARN_UNUSED;
-// The node is made, and its lock let go of. With --json nothing is printed.
+// Installs and starts the service. Call after the node is created and its lock released. Prints nothing with
+// --json.
 int service_finish(const struct command_line *line) WARN_UNUSED;
 
-// The node has left its fleet: its service, if it has one, is stopped.
+// Stops the service, if any, of a node that has left its fleet.
 void service_retire(const char *directory);
 
-// What a person types to have the agent of a new node run. free() it. NULL with --service.
+// Returns the command that starts a new node's agent, or NULL with --service. The caller frees it.
 char *service_advice(const struct command_line *line, const char *directory);
 
 #endif

@@ -1,4 +1,4 @@
-// `show`, `export`: one job with everything about it, and all as they are written.
+// the `show` command, which prints one job in detail, and `export`, which prints all jobs as a job file.
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -32,19 +32,19 @@ static struct print_text describe_last(const struct control_job *row, const stru
                         local_time_short(zone, row->last_due_ms, now_ms).text);
 }
 
-struct shown {
+struct display {
     const struct trust *trust;
     const struct job_view *view;
     struct zone_file zone;
     int64_t now_ms;
 };
 
-static struct print_text time_of(const struct shown *shown, int64_t at_ms)
+static struct print_text time_of(const struct display *display, int64_t at_ms)
 {
-    return local_time_short(shown->zone.zone, at_ms, shown->now_ms);
+    return local_time_short(display->zone.zone, at_ms, display->now_ms);
 }
 
-// Only what is too long is touched: blanks and tabs mean something in a command.
+// Prints a line, wrapping it only if it is too long, because whitespace is significant in a command.
 static void print_fitting(struct bytes line)
 {
     AUTO_FREE char *text = print_new("%.*s", (int)line.size - 1, (const char *)line.data);
@@ -66,22 +66,23 @@ static void print_definition(const struct definition *definition, const char *na
     }
 }
 
-static void print_signature(const struct shown *shown)
+static void print_signature(const struct display *display)
 {
-    const struct trust_definition *definition = &shown->view->signed_;
-    wrap_field("signed    ", "by %s, %s (life %llu, version %llu)%s%s", definition->signer,
-               time_of(shown, stamp_wall_ms(definition->definition.stamp)).text,
+    const struct trust_definition *definition = &display->view->signed_;
+    wrap_field("signed    ", "by %s, %s (incarnation %llu, version %llu)%s%s", definition->signer,
+               time_of(display, stamp_wall_ms(definition->definition.stamp)).text,
                (unsigned long long)definition->definition.life,
                (unsigned long long)definition->definition.version,
                definition->permission ? "; does not run: " : "",
                definition->permission ? permission_text(definition->permission) : "");
 }
 
-static void print_pause(const struct shown *shown, const char *by, const struct pause *pause)
+static void print_pause(const struct display *display, const char *by, const struct pause *pause)
 {
-    wrap_field("paused    ", "by %s, %s%s%s%s%s", by, time_of(shown, stamp_wall_ms(pause->stamp)).text,
-               pause->until_ms ? " until " : "", pause->until_ms ? time_of(shown, pause->until_ms).text : "",
-               pause->note ? ": " : "", pause->note ? pause->note : "");
+    wrap_field("paused    ", "by %s, %s%s%s%s%s", by, time_of(display, stamp_wall_ms(pause->stamp)).text,
+               pause->until_ms ? " until " : "",
+               pause->until_ms ? time_of(display, pause->until_ms).text : "", pause->note ? ": " : "",
+               pause->note ? pause->note : "");
 }
 
 static json_t *pause_document(const struct trust_pause *signed_)
@@ -92,29 +93,28 @@ static json_t *pause_document(const struct trust_pause *signed_)
                      "until", document_time(pause->until_ms), "note", document_text_or_null(pause->note));
 }
 
-// Into `list`; NULL: they are printed.
-static int show_pauses(const struct shown *shown, json_t *list)
+// Appends the job's pauses to the JSON array `list`, or prints them if `list` is NULL.
+static int show_pauses(const struct display *display, json_t *list)
 {
-    const struct control_job *row = shown->view->row;
+    const struct control_job *row = display->view->row;
     for (size_t i = 0; i < row->pause_count; i++) {
         struct trust_pause pause;
-        RETURN_IF_ERROR(trust_open_pause(shown->trust, shown->view->job, row->pauses[i], &pause));
+        RETURN_IF_ERROR(trust_open_pause(display->trust, display->view->job, row->pauses[i], &pause));
         if (list)
             json_array_append_new(list, pause_document(&pause));
         else
-            print_pause(shown, pause.signer, &pause.pause);
+            print_pause(display, pause.signer, &pause.pause);
         trust_close_pause(&pause);
     }
     return COMMAND_DONE;
 }
 
-static void print_conflict(const struct shown *shown, const struct trust_definition *other)
+static void print_conflict(const struct display *display, const struct trust_definition *other)
 {
-    wrap_field("conflict  ",
-               "%s wrote another version %llu (%s), which is not the one that runs:", other->signer,
+    wrap_field("conflict  ", "%s wrote another version %llu (%s), which is not in effect:", other->signer,
                (unsigned long long)other->definition.version,
-               time_of(shown, stamp_wall_ms(other->definition.stamp)).text);
-    print_definition(&other->definition, name_short_job(shown->view->job));
+               time_of(display, stamp_wall_ms(other->definition.stamp)).text);
+    print_definition(&other->definition, name_short_job(display->view->job));
 }
 
 static json_t *definition_document(const struct trust_definition *signed_, const char *name)
@@ -127,17 +127,17 @@ static json_t *definition_document(const struct trust_definition *signed_, const
         document_time(stamp_wall_ms(signed_->definition.stamp)), "yaml", document_bytes(buffer_view(&yaml)));
 }
 
-// Into `list`; NULL: they are printed.
-static int show_conflicts(const struct shown *shown, json_t *list)
+// Appends the job's conflicting versions to the JSON array `list`, or prints them if `list` is NULL.
+static int show_conflicts(const struct display *display, json_t *list)
 {
-    const struct control_job *row = shown->view->row;
+    const struct control_job *row = display->view->row;
     for (size_t i = 0; i < row->conflict_count; i++) {
         struct trust_definition other;
-        RETURN_IF_ERROR(trust_open_definition(shown->trust, shown->view->job, row->conflicts[i], &other));
+        RETURN_IF_ERROR(trust_open_definition(display->trust, display->view->job, row->conflicts[i], &other));
         if (list)
-            json_array_append_new(list, definition_document(&other, name_short_job(shown->view->job)));
+            json_array_append_new(list, definition_document(&other, name_short_job(display->view->job)));
         else
-            print_conflict(shown, &other);
+            print_conflict(display, &other);
         trust_close_definition(&other);
     }
     return COMMAND_DONE;
@@ -150,37 +150,37 @@ static void print_owners(const struct control_job *row)
         size_t used = strlen(keepers);
         snprintf(keepers + used, sizeof keepers - used, "%s%s", i ? ", " : "", row->keepers[i]);
     }
-    wrap_field("owner     ", "%s%s%s%s", row->owner[0] ? row->owner : "nobody",
-               keepers[0] ? " (records at " : "", keepers, keepers[0] ? ")" : "");
+    wrap_field("owner     ", "%s%s%s%s", row->owner[0] ? row->owner : "none",
+               keepers[0] ? " (history on " : "", keepers, keepers[0] ? ")" : "");
 }
 
-static int print_job(const struct shown *shown)
+static int print_job(const struct display *display)
 {
-    const struct control_job *row = shown->view->row;
-    print_definition(&shown->view->signed_.definition, name_short_job(shown->view->job));
+    const struct control_job *row = display->view->row;
+    print_definition(&display->view->signed_.definition, name_short_job(display->view->job));
     printf("\n");
     print_owners(row);
-    wrap_field("next      ", "%s", describe_next(row, shown->zone.zone, shown->now_ms).text);
+    wrap_field("next      ", "%s", describe_next(row, display->zone.zone, display->now_ms).text);
     if (row->last_due_ms)
-        wrap_field("last      ", "%s%s", describe_last(row, shown->zone.zone, shown->now_ms).text,
+        wrap_field("last      ", "%s%s", describe_last(row, display->zone.zone, display->now_ms).text,
                    row->running ? "; running now" : "");
-    print_signature(shown);
+    print_signature(display);
     if (row->problem[0])
         wrap_field("problem   ", "%s", reason_text(row->problem).text);
-    RETURN_IF_ERROR(show_pauses(shown, NULL));
-    return show_conflicts(shown, NULL);
+    RETURN_IF_ERROR(show_pauses(display, NULL));
+    return show_conflicts(display, NULL);
 }
 
-static int print_document(const struct shown *shown)
+static int print_document(const struct display *display)
 {
-    json_auto_t *object = reply_json(&shown->view->reply, NULL);
+    json_auto_t *object = reply_json(&display->view->reply, NULL);
     json_t *pauses = json_array(), *conflicts = json_array();
     json_object_set_new(object, "definition",
-                        definition_document(&shown->view->signed_, name_short_job(shown->view->job)));
+                        definition_document(&display->view->signed_, name_short_job(display->view->job)));
     json_object_set_new(object, "pauses", pauses);
     json_object_set_new(object, "conflicts", conflicts);
-    RETURN_IF_ERROR(show_pauses(shown, pauses));
-    RETURN_IF_ERROR(show_conflicts(shown, conflicts));
+    RETURN_IF_ERROR(show_pauses(display, pauses));
+    RETURN_IF_ERROR(show_conflicts(display, conflicts));
     document_print(json_incref(object));
     return COMMAND_DONE;
 }
@@ -189,12 +189,12 @@ int commands_show(const struct command_line *line)
 {
     CLEANUP(session_close) struct session session = {0};
     RETURN_IF_ERROR(session_open_job(line, NULL, &session));
-    struct shown shown = {
+    struct display display = {
         .trust = &session.trust, .view = &session.view, .zone = zone_file_local(), .now_ms = clock_wall_ms()};
-    return command_line_has(line, "json") ? print_document(&shown) : print_job(&shown);
+    return command_line_has(line, "json") ? print_document(&display) : print_job(&display);
 }
 
-// ---- export: the table as YAML that `apply` would find unchanged ----
+// ---- export: all jobs as YAML that `apply` reports as unchanged ----
 
 static int add_job(void *yaml, const struct job_view *view)
 {

@@ -1,4 +1,4 @@
-// `status`: is all well? If not: what, and what to type.
+// the `status` command: summarizes the fleet's health, with a suggested command for each problem.
 #include <dirent.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -19,7 +19,7 @@
 #include "proto/reason.h"
 
 enum {
-    RUN_COUNT_MAX = 2000, // that are looked at for the sum of a day
+    RUN_COUNT_MAX = 2000, // most runs examined for the 24-hour summary
     DAY_MS = 24 * 3600 * 1000,
     NEXT_COUNT = 2,
 };
@@ -42,7 +42,7 @@ static uint64_t size_of_files(int directory, const char *part)
     return size_bytes;
 }
 
-// What the node's directory takes of the disk; 0 where it may not be looked into.
+// Returns the disk space used by the data directory, or 0 if it is not readable.
 static uint64_t stored_bytes(const char *path)
 {
     int directory = open(path, O_PATH | O_DIRECTORY | O_CLOEXEC);
@@ -80,54 +80,56 @@ static void print_node(const struct control_status *status, uint64_t size_bytes)
 
 // ---- the fleet ----
 
-struct noted { // a job
+struct job_entry { // a job with a time and an outcome
     char name[NAME_JOB_ROOM];
     int64_t at_ms;
     enum ledger_status status;
 };
 
 struct overview {
-    struct client client; // one of its own: the texts of the status live in the other
-    uint64_t until_ms;    // nothing more is asked then
-    struct noted *wrong;  // owned: when they were due last
-    size_t wrong_count, wrong_capacity;
-    struct noted next[NEXT_COUNT]; // the soonest first
+    struct client client;     // second connection, because the status strings live in the first one's buffer
+    uint64_t until_ms;        // deadline for optional queries
+    struct job_entry *failed; // owned: failed jobs, with their last due times
+    size_t failed_count, failed_capacity;
+    struct job_entry next[NEXT_COUNT]; // upcoming jobs, soonest first
 };
 
-static void note_next(struct overview *overview, struct noted job)
+static void insert_next(struct overview *overview, struct job_entry job)
 {
-    for (struct noted *place = overview->next; job.at_ms && place < overview->next + NEXT_COUNT; place++) {
+    for (struct job_entry *place = overview->next; job.at_ms && place < overview->next + NEXT_COUNT;
+         place++) {
         if (place->at_ms && place->at_ms <= job.at_ms)
             continue;
-        const struct noted later = *place;
+        const struct job_entry later = *place;
         *place = job;
         job = later;
     }
 }
 
-// Names and times only, which are the agent's word like all else here: so no signature is looked at.
-static void ask_jobs(struct overview *overview)
+// Collects the failed and upcoming jobs. Signatures are not verified: only names and times are used, and
+// `status` trusts the agent for those.
+static void fetch_jobs(struct overview *overview)
 {
     struct control_reply reply;
     client_send(&overview->client, &(struct control_request){.kind = CONTROL_JOBS,
                                                              .local = clock_now_ms() > overview->until_ms});
     while (client_next(&overview->client, CONTROL_REPLY_JOB, &reply)) {
         const struct control_job *row = &reply.is.job;
-        struct noted job = {.at_ms = row->last_due_ms, .status = row->last_status};
+        struct job_entry job = {.at_ms = row->last_due_ms, .status = row->last_status};
         snprintf(job.name, sizeof job.name, "%s", row->job);
-        if (last_run_is_wrong(row))
-            *APPEND(overview->wrong, overview->wrong_count, overview->wrong_capacity) = job;
+        if (last_run_failed(row))
+            *APPEND(overview->failed, overview->failed_count, overview->failed_capacity) = job;
         job.at_ms = row->paused || !row->owner[0] ? 0 : row->next_ms;
-        note_next(overview, job);
+        insert_next(overview, job);
     }
 }
 
 static void print_head(const struct control_status *status)
 {
-    unsigned away = status->members_dead, all = status->members_alive + status->members_suspect + away;
+    unsigned offline = status->members_dead, all = status->members_alive + status->members_suspect + offline;
     AUTO_FREE char *text =
         print_new("%s  %s%s%s; %s%s; %s", status->fleet_name, print_count(all, "node").text,
-                  away ? print_format(", %u offline", away).text : "",
+                  offline ? print_format(", %u offline", offline).text : "",
                   status->drained ? ", this one drained" : "", print_count(status->jobs, "job").text,
                   status->jobs_paused ? print_format(", %u paused", status->jobs_paused).text : "",
                   status->problem_count ? "needs attention:" : "no problems");
@@ -142,10 +144,11 @@ static void print_marked(const char *text)
     putchar('\n');
 }
 
-// False: no more was learnt than the agent has said.
-static bool print_wrong(struct overview *overview, const struct noted *job)
+// Prints a failed job with details of its last run. Returns false, printing nothing, if no details are
+// available.
+static bool print_failed(struct overview *overview, const struct job_entry *job)
 {
-    const struct last_run last = last_run_ask(&overview->client, job->name, overview->until_ms);
+    const struct last_run last = last_run_fetch(&overview->client, job->name, overview->until_ms);
     const char *name = name_short_job(job->name);
     if (!last.count)
         return false;
@@ -158,7 +161,7 @@ static bool print_wrong(struct overview *overview, const struct noted *job)
                   last.reason[0] ? ": " : "", last.reason, last.output_bytes ? "logs" : "why", name);
     print_marked(text);
     if (last.output_bytes) {
-        const struct print_text line = last_run_ask_line(&overview->client, &last.run, overview->until_ms);
+        const struct print_text line = last_run_fetch_line(&overview->client, &last.run, overview->until_ms);
         if (line.text[0])
             wrap_line("    > ", line.text, 6);
     }
@@ -169,20 +172,20 @@ static bool print_wrong(struct overview *overview, const struct noted *job)
 static void print_problem(struct overview *overview, const struct control_problem *finding)
 {
     const bool is_failure = reason_code(finding->text) == REASON_FINDING_JOB_FAILED;
-    for (size_t i = 0; is_failure && i < overview->wrong_count; i++)
-        if (strcmp(overview->wrong[i].name, finding->subject) == 0 &&
-            print_wrong(overview, &overview->wrong[i]))
+    for (size_t i = 0; is_failure && i < overview->failed_count; i++)
+        if (strcmp(overview->failed[i].name, finding->subject) == 0 &&
+            print_failed(overview, &overview->failed[i]))
             return;
     print_marked(reason_text(finding->text).text);
 }
 
 struct day {
-    uint64_t counts[LEDGER_OK + 1]; // by outcome
+    uint64_t counts[LEDGER_OK + 1]; // indexed by outcome
     size_t row_count;
     int64_t since_ms;
 };
 
-static struct day ask_day(struct client *client, bool duplicates)
+static struct day fetch_day(struct client *client, bool duplicates)
 {
     struct day day = {.since_ms = clock_wall_ms() - DAY_MS};
     struct control_reply reply;
@@ -206,9 +209,9 @@ static void print_day(struct overview *overview)
     CLEANUP(buffer_deinit) struct buffer text = {0};
     if (clock_now_ms() > overview->until_ms)
         return;
-    const struct day day = ask_day(&overview->client, false);
+    const struct day day = fetch_day(&overview->client, false);
     size_t twice = day.row_count && clock_now_ms() <= overview->until_ms
-                       ? ask_day(&overview->client, true).row_count
+                       ? fetch_day(&overview->client, true).row_count
                        : 0;
     for (int status = LEDGER_OK; status > LEDGER_OPEN; status--)
         if (day.counts[status])
@@ -218,7 +221,7 @@ static void print_day(struct overview *overview)
     buffer_add_format(&text, "%s%s", text.size ? "" : "no finished runs",
                       twice ? print_format("; %zu ran twice", twice).text : "");
     buffer_add_u8(&text, 0);
-    // Of a busy fleet a shorter time is summed up.
+    // On a busy fleet the summary covers less than 24 hours.
     const struct print_text span = print_relative(day.since_ms, clock_wall_ms());
     wrap_line(print_format("  last %-4.*s  ", (int)strcspn(span.text, " "), span.text).text,
               (const char *)text.data, 13);
@@ -227,7 +230,7 @@ static void print_day(struct overview *overview)
 static void print_next(const struct overview *overview)
 {
     CLEANUP(buffer_deinit) struct buffer text = {0};
-    for (const struct noted *job = overview->next; job < overview->next + NEXT_COUNT && job->at_ms; job++)
+    for (const struct job_entry *job = overview->next; job < overview->next + NEXT_COUNT && job->at_ms; job++)
         buffer_add_format(&text, "%s%s %s", text.size ? ", " : "", name_short_job(job->name),
                           print_relative(MAX_OF(job->at_ms, clock_wall_ms()), clock_wall_ms()).text);
     buffer_add_u8(&text, 0);
@@ -240,7 +243,7 @@ static void print_overview(const struct control_status *status, const char *dire
     struct overview overview = {.until_ms = until_ms};
     bool has_jobs = status->jobs && client_open_quietly(directory, &overview.client);
     if (has_jobs)
-        ask_jobs(&overview);
+        fetch_jobs(&overview);
     print_head(status);
     for (size_t i = 0; i < status->finding_count; i++) {
         fputs(i ? "" : "\n", stdout);
@@ -252,7 +255,7 @@ static void print_overview(const struct control_status *status, const char *dire
         print_next(&overview);
     }
     client_close(&overview.client);
-    free(overview.wrong);
+    free(overview.failed);
 }
 
 // ---- for scripts ----
@@ -268,7 +271,7 @@ int commands_status(const struct command_line *line)
 {
     CLEANUP(client_close) struct client client = {0};
     struct control_reply reply;
-    const uint64_t until_ms = clock_now_ms() + LAST_RUN_PATIENCE_MS;
+    const uint64_t until_ms = clock_now_ms() + LAST_RUN_TIMEOUT_MS;
     RETURN_IF_ERROR(client_open(line, &client));
     RETURN_IF_ERROR(
         client_ask(&client, &(struct control_request){.kind = CONTROL_STATUS}, CONTROL_REPLY_STATUS, &reply));
@@ -278,5 +281,5 @@ int commands_status(const struct command_line *line)
         print_overview(&reply.is.status, client.directory, until_ms);
     if (command_line_has(line, "node") && !command_line_has(line, "json"))
         print_node(&reply.is.status, stored_bytes(client.directory));
-    return (int)client.end.exit_status; // whether something needs a person
+    return (int)client.end.exit_status; // nonzero if something needs attention
 }

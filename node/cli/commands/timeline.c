@@ -1,4 +1,4 @@
-// `timeline`: what ran and waited on which node, as bars over time.
+// the `timeline` command: draws a Gantt chart of running and waiting jobs per node.
 #include "node/cli/output/timeline.h"
 #include "node/cli/agent/option.h"
 #include "node/cli/agent/recent.h"
@@ -14,8 +14,8 @@ enum {
     RUN_COUNT_MAX = 10000,
 };
 
-// Unless a time was asked for, the width is not spent on the time before anything happened.
-static void begin_with_first(struct timeline *timeline)
+// Moves the start of the timeline to the first span, so that no width is wasted on idle time.
+static void trim_start(struct timeline *timeline)
 {
     int64_t first_ms = timeline->until_ms - SPAN_MIN_MS;
     for (size_t i = 0; i < timeline->span_count; i++)
@@ -28,12 +28,12 @@ static void print_screen(const struct command_line *line, struct timeline *timel
     CLEANUP(page_deinit)
     struct page page = {.width = screen_size().width, .has_colour = terminal_has_colour(stdout)};
     if (!timeline->row_count) {
-        print_notice("nothing has run since %s; --since looks further back",
+        print_notice("nothing has run since %s; use --since to look further back",
                      local_time_short(zone, timeline->from_ms, timeline->until_ms).text);
         return;
     }
     if (!command_line_has(line, "since"))
-        begin_with_first(timeline);
+        trim_start(timeline);
     timeline_draw(timeline, zone, SIZE_MAX, &page);
     fwrite(page.text.data, 1, page.text.size, stdout);
 }
@@ -43,21 +43,21 @@ static int show(const struct command_line *line, struct client *client, int64_t 
 {
     CLEANUP(recent_deinit) struct recent recent = {0};
     CLEANUP(queues_deinit) struct queues queues = {0};
-    if (!recent_ask(client, since_ms, RUN_COUNT_MAX, &recent))
+    if (!recent_fetch(client, since_ms, RUN_COUNT_MAX, &recent))
         return client_end(client);
-    queues_ask_beside(client, "", NULL, 0, &queues);
+    queues_fetch_extra(client, "", NULL, 0, &queues);
     CLEANUP(timeline_deinit)
     struct timeline timeline = {.from_ms = since_ms, .until_ms = MAX_OF(clock_wall_ms(), since_ms + 1)};
     recent_fill(&recent, &queues, &timeline);
     if (command_line_has(line, "json"))
         document_print(json_pack("{s:o, s:b, s:o}", "items", timeline_document(&timeline), "complete",
-                                 client->end.complete && !recent.whole_since_ms, "unreachable",
+                                 client->end.complete && !recent.complete_since_ms, "unreachable",
                                  document_texts(client->end.unreachable, client->end.unreachable_count)));
     else
         print_screen(line, &timeline, zone);
-    if (recent.whole_since_ms)
+    if (recent.complete_since_ms)
         print_notice("only the last %d due times are shown, those since %s", RUN_COUNT_MAX,
-                     local_time_short(zone, recent.whole_since_ms, timeline.until_ms).text);
+                     local_time_short(zone, recent.complete_since_ms, timeline.until_ms).text);
     return client_end(client);
 }
 
@@ -68,7 +68,7 @@ int commands_timeline(const struct command_line *line)
     int64_t since_ms = context.now_ms - SINCE_DEFAULT_MS;
     RETURN_IF_ERROR(option_time(line, "since", &context, &since_ms));
     if (since_ms >= context.now_ms)
-        return print_usage("--since %.80s has not passed yet; write a time like 10m or 02:30",
+        return print_usage("--since %.80s is in the future; use a time like 10m or 02:30",
                            command_line_find(line, "since"));
     RETURN_IF_ERROR(client_open(line, &client));
     return show(line, &client, since_ms, context.zone);

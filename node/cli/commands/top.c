@@ -1,4 +1,5 @@
-// `top`: nodes, queues and runs, live. Keys and signals are heard also while an answer is waited for.
+// the `top` command: a live view of nodes, queues and runs. Keys and signals are also handled while waiting
+// for the agent.
 #include <stdlib.h>
 #include <string.h>
 
@@ -12,7 +13,8 @@
 
 enum {
     REFRESH_MS = 1000,
-    HISTORY_REFRESH_MS = 5000, // it makes every node read its disk: sooner only when a run is seen to end
+    // History queries make every node read its disk, so they are repeated sooner only when a run ends
+    HISTORY_REFRESH_MS = 5000,
     SPAN_DEFAULT_MS = 60 * 1000,
     RUN_COUNT_MAX = 1000,
     ONCE_HEIGHT = 1000,
@@ -34,56 +36,56 @@ static int compare_members(const void *a, const void *b)
     return strcmp(left->name, right->name);
 }
 
-static bool ask_members(struct client *client, struct top_frame *frame)
+static bool fetch_members(struct client *client, struct top_frame *frame)
 {
     struct control_reply reply;
     client_send(client, &(struct control_request){.kind = CONTROL_MEMBERS});
     while (client_next(client, CONTROL_REPLY_MEMBER, &reply)) {
-        const struct control_member *told = &reply.is.member;
-        if (told->state == CONTROL_LEFT)
+        const struct control_member *row = &reply.is.member;
+        if (row->state == CONTROL_LEFT)
             continue;
         struct top_frame_member *member = APPEND(frame->members, frame->member_count, frame->member_capacity);
-        *member = (struct top_frame_member){.state = told->state, .is_self = told->self};
-        snprintf(member->name, sizeof member->name, "%s", told->name);
+        *member = (struct top_frame_member){.state = row->state, .is_self = row->self};
+        snprintf(member->name, sizeof member->name, "%s", row->name);
     }
     if (frame->member_count)
         qsort(frame->members, frame->member_count, sizeof *frame->members, compare_members);
     return client->end.exit_status == COMMAND_DONE;
 }
 
-static bool has_one_ended(const struct queues *before, const struct queues *after)
+static bool has_run_ended(const struct queues *before, const struct queues *after)
 {
     for (size_t i = 0; i < before->turn_count; i++) {
-        const struct control_turn *turn = &before->turns[i];
+        const struct control_queue_entry *turn = &before->turns[i];
         if (turn->state != CONTROL_WAITING && !queues_find_run(after, turn->node, &turn->run))
             return true;
     }
     return false;
 }
 
-static bool ask_history(struct top *top, struct top_frame *next)
+static bool fetch_history(struct top *top, struct top_frame *next)
 {
-    if (clock_now_ms() < top->history_due_ms && !has_one_ended(&top->frame.queues, &next->queues)) {
+    if (clock_now_ms() < top->history_due_ms && !has_run_ended(&top->frame.queues, &next->queues)) {
         next->recent = top->frame.recent;
         top->frame.recent = (struct recent){0};
         return true;
     }
     top->history_due_ms = clock_now_ms() + HISTORY_REFRESH_MS;
-    return recent_ask(&top->client, next->at_ms - (int64_t)next->span_ms, RUN_COUNT_MAX, &next->recent);
+    return recent_fetch(&top->client, next->at_ms - (int64_t)next->span_ms, RUN_COUNT_MAX, &next->recent);
 }
 
-// False: the frame is as it was, and top->client.end says why.
+// Fetches a new frame. On failure returns false and keeps the old frame; top->client.end has the error.
 static bool refresh(struct top *top, uint32_t turn_count)
 {
     const struct control_request request = {.kind = CONTROL_QUEUE, .limit = turn_count};
     struct top_frame next = {.span_ms = top->frame.span_ms, .is_live = top->frame.is_live};
-    bool is_told = ask_members(&top->client, &next) && queues_ask(&top->client, &request, &next.queues);
+    bool is_ok = fetch_members(&top->client, &next) && queues_fetch(&top->client, &request, &next.queues);
     next.at_ms = clock_wall_ms();
-    is_told = is_told && ask_history(top, &next);
-    top_frame_deinit(is_told ? &top->frame : &next);
-    if (is_told)
+    is_ok = is_ok && fetch_history(top, &next);
+    top_frame_deinit(is_ok ? &top->frame : &next);
+    if (is_ok)
         top->frame = next;
-    return is_told;
+    return is_ok;
 }
 
 static void draw(struct top *top)
@@ -94,8 +96,9 @@ static void draw(struct top *top)
     screen_show(&top->screen, &page, size.height);
 }
 
-// Looks after the screen until the socket (-1: none) has bytes, which is true, or the time is up.
-static bool attend(struct top *top, int socket, uint64_t span_ms)
+// Handles terminal events until `socket` (-1 for none) is readable or `span_ms` has passed. Returns true if
+// the socket is readable.
+static bool poll_screen(struct top *top, int socket, uint64_t span_ms)
 {
     uint64_t now_ms = clock_now_ms(), until_ms = now_ms + span_ms;
     for (; !top->is_quit && now_ms < until_ms; now_ms = clock_now_ms()) {
@@ -112,22 +115,22 @@ static bool attend(struct top *top, int socket, uint64_t span_ms)
 static bool wait_for_agent(void *context, int socket)
 {
     struct top *top = context;
-    if (attend(top, socket, CLIENT_NOTICE_MS))
+    if (poll_screen(top, socket, CLIENT_NOTICE_MS))
         return true;
-    top->frame.trouble = "the agent does not answer; waiting for it";
+    top->frame.problem = "the agent is not responding; waiting for it";
     draw(top);
-    return attend(top, socket, CLIENT_ANSWER_MS);
+    return poll_screen(top, socket, CLIENT_ANSWER_MS);
 }
 
-// What is left of an answer that broke off must not be taken for the next one.
-static void connect_anew(struct top *top)
+// Reconnects to the agent, so that the rest of an interrupted reply is not mistaken for the next reply.
+static void reconnect(struct top *top)
 {
     struct client client;
     bool is_open = client_open_quietly(top->client.directory, &client);
     client_close(&top->client);
     top->client = client;
-    top->frame.trouble =
-        is_open ? "the agent broke off its answer; asking again" : "no agent runs; waiting for it";
+    top->frame.problem =
+        is_open ? "the agent's reply was interrupted; retrying" : "no agent is running; waiting for it";
     top->history_due_ms = 0;
 }
 
@@ -135,7 +138,7 @@ static int watch(struct top *top)
 {
     int error = screen_open(&top->screen);
     if (error)
-        return print_failure("the terminal cannot be watched: %s", strerror(-error));
+        return print_failure("cannot set up the terminal: %s", strerror(-error));
     top->frame.is_live = true;
     draw(top);
     while (!top->is_quit) {
@@ -143,9 +146,9 @@ static int watch(struct top *top)
         top->client.wait_context = top;
         uint32_t turn_count = (uint32_t)MIN_OF(screen_size().height, (size_t)QUEUES_LIMIT_MAX);
         if ((top->client.socket < 0 || !refresh(top, turn_count)) && !top->is_quit)
-            connect_anew(top);
+            reconnect(top);
         draw(top);
-        (void)attend(top, -1, REFRESH_MS);
+        (void)poll_screen(top, -1, REFRESH_MS);
     }
     screen_close(&top->screen);
     return COMMAND_DONE;
@@ -165,8 +168,7 @@ int commands_top(const struct command_line *line)
 {
     struct top top = {.frame.span_ms = SPAN_DEFAULT_MS, .zone = zone_file_local().zone};
     if (command_line_has(line, "json"))
-        return print_usage(
-            "top is for people; scripts have `katydid queue --json` and `katydid timeline --json`");
+        return print_usage("top has no JSON output; use `katydid queue --json` or `katydid timeline --json`");
     int status = option_duration(line, "span", &top.frame.span_ms);
     if (status == COMMAND_DONE)
         status = client_open(line, &top.client);

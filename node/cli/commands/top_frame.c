@@ -9,8 +9,8 @@
 enum part { PART_NODES, PART_TURNS, PART_TIMELINE, PART_COUNT };
 
 enum {
-    HEAD_HEIGHT = 2,     // of a table: an empty line and the heading
-    PART_HEIGHT_MIN = 4, // with one row, and a line that counts the rest
+    HEAD_HEIGHT = 2,     // lines above a table's rows: an empty line and the heading
+    PART_HEIGHT_MIN = 4, // heading, one row and the "and N more" line
 };
 
 struct totals {
@@ -44,8 +44,8 @@ static void draw_title(const struct top_frame *frame, const struct zone *zone, s
         page_add(page, print_format("  %.8s", local_time_of_day(zone, frame->at_ms).text).text,
                  TERMINAL_PLAIN);
     page_skip(page, 2);
-    if (frame->trouble)
-        page_add(page, frame->trouble, TERMINAL_RED);
+    if (frame->problem)
+        page_add(page, frame->problem, TERMINAL_RED);
     else if (frame->at_ms)
         page_add(page,
                  print_format("%zu of %zu nodes  %llu running  %llu frozen  %llu waiting",
@@ -62,15 +62,15 @@ static void draw_title(const struct top_frame *frame, const struct zone *zone, s
 
 static void add_node(const struct top_frame_member *member, const struct queues_node *node, struct grid *grid)
 {
-    static const char *const AWAY[] = {[CONTROL_ALIVE] = "silent",
-                                       [CONTROL_SUSPECT] = "suspect",
-                                       [CONTROL_DEAD] = "dead",
-                                       [CONTROL_LEFT] = "left",
-                                       [CONTROL_UNHEARD] = "unheard"};
+    static const char *const STATES[] = {[CONTROL_ALIVE] = "silent",
+                                         [CONTROL_SUSPECT] = "suspect",
+                                         [CONTROL_DEAD] = "dead",
+                                         [CONTROL_LEFT] = "left",
+                                         [CONTROL_UNHEARD] = "unheard"};
     CLEANUP(buffer_deinit) struct buffer used = {0};
     grid_add_format(grid, "%s%s", member->name, member->is_self ? " *" : "");
     if (!node) {
-        grid_add_colour(grid, AWAY[member->state],
+        grid_add_colour(grid, STATES[member->state],
                         member->state == CONTROL_DEAD ? TERMINAL_RED : TERMINAL_YELLOW);
         while (grid->cell_count % grid->column_count)
             grid_add(grid, "");
@@ -84,24 +84,25 @@ static void add_node(const struct top_frame_member *member, const struct queues_
     grid_add(grid, (const char *)used.data);
 }
 
-// Where not all have room, those matter that are away or have work.
+// Ranks a node for display when not all fit: 2 if it did not reply, 1 if it has work, 0 if idle.
 static int urgency_of(const struct queues_node *node)
 {
     return !node ? 2 : node->queue.running || node->queue.frozen || node->queue.waiting;
 }
 
-static void add_nodes(const struct top_frame *frame, bool has_room, struct grid *grid)
+static void add_nodes(const struct top_frame *frame, bool all_fit, struct grid *grid)
 {
-    for (int urgency = has_room ? 0 : 2; urgency >= 0; urgency--) {
+    for (int urgency = all_fit ? 0 : 2; urgency >= 0; urgency--) {
         for (size_t i = 0; i < frame->member_count; i++) {
             const struct queues_node *node = queues_find_node(&frame->queues, frame->members[i].name);
-            if (has_room || urgency_of(node) == urgency)
+            if (all_fit || urgency_of(node) == urgency)
                 add_node(&frame->members[i], node, grid);
         }
     }
 }
 
-// `count` is of all there are; the grid may have fewer.
+// Draws as many rows as fit in `height`, then "and N more". `count` is the total number of rows, which may
+// exceed those in `grid`.
 static void draw_table(const struct grid *grid, unsigned long long count, size_t height, struct page *page)
 {
     size_t shown = MIN_OF(grid_row_count(grid), height - HEAD_HEIGHT);
@@ -124,12 +125,12 @@ static void draw_nodes(const struct top_frame *frame, size_t height, struct page
     draw_table(&grid, frame->member_count, height, page);
 }
 
-// Running, frozen, then who waits as they will start; else as their nodes told them.
+// Orders runs by state (running, frozen, waiting), then by start time, then as their nodes reported them.
 static int compare_turns(const void *a, const void *b)
 {
     static const int RANKS[] = {[CONTROL_RUNNING] = 0, [CONTROL_FROZEN] = 1, [CONTROL_WAITING] = 2};
-    const struct control_turn *left = *(const struct control_turn *const *)a;
-    const struct control_turn *right = *(const struct control_turn *const *)b;
+    const struct control_queue_entry *left = *(const struct control_queue_entry *const *)a;
+    const struct control_queue_entry *right = *(const struct control_queue_entry *const *)b;
     int64_t left_ms = left->start_ms ? left->start_ms : INT64_MAX;
     int64_t right_ms = right->start_ms ? right->start_ms : INT64_MAX;
     if (left->state != right->state)
@@ -139,7 +140,7 @@ static int compare_turns(const void *a, const void *b)
     return (left > right) - (left < right);
 }
 
-static void add_turn(const struct control_turn *turn, int64_t now_ms, struct grid *grid)
+static void add_turn(const struct control_queue_entry *turn, int64_t now_ms, struct grid *grid)
 {
     bool is_waiting = turn->state == CONTROL_WAITING;
     uint64_t span_ms = is_waiting ? turn->waited_ms : turn->ran_ms;
@@ -158,7 +159,7 @@ static void draw_turns(const struct top_frame *frame, unsigned long long count, 
 {
     static const char *const HEADINGS[] = {"JOB", "NODE", "STATE", ">PRI", ">TIME", "START", "END", "BEHIND"};
     const struct queues *queues = &frame->queues;
-    const struct control_turn **turns = base_alloc(queues->turn_count + 1, sizeof *turns);
+    const struct control_queue_entry **turns = base_alloc(queues->turn_count + 1, sizeof *turns);
     CLEANUP(grid_deinit) struct grid grid = {0};
     for (size_t i = 0; i < queues->turn_count; i++)
         turns[i] = &queues->turns[i];
@@ -170,20 +171,21 @@ static void draw_turns(const struct top_frame *frame, unsigned long long count, 
     free(turns);
 }
 
-// Each part in turn gets the least that is of use; then they take the remaining lines one by one.
-static void share(const size_t wanted[PART_COUNT], size_t room, size_t ret_heights[PART_COUNT])
+// Divides the available lines among the screen's sections. Each first gets its minimum height, then the rest
+// is dealt out round-robin.
+static void divide_height(const size_t wanted[PART_COUNT], size_t lines, size_t ret_heights[PART_COUNT])
 {
     for (size_t i = 0; i < PART_COUNT; i++) {
-        size_t least = MIN_OF(wanted[i], (size_t)PART_HEIGHT_MIN);
-        ret_heights[i] = least <= room ? least : 0;
-        room -= ret_heights[i];
+        size_t min = MIN_OF(wanted[i], (size_t)PART_HEIGHT_MIN);
+        ret_heights[i] = min <= lines ? min : 0;
+        lines -= ret_heights[i];
     }
-    for (size_t before = 0; room && room != before;) {
-        before = room;
-        for (size_t i = 0; i < PART_COUNT && room; i++) {
-            bool takes = ret_heights[i] && ret_heights[i] < wanted[i];
-            ret_heights[i] += takes;
-            room -= takes;
+    for (size_t before = 0; lines && lines != before;) {
+        before = lines;
+        for (size_t i = 0; i < PART_COUNT && lines; i++) {
+            bool grows = ret_heights[i] && ret_heights[i] < wanted[i];
+            ret_heights[i] += grows;
+            lines -= grows;
         }
     }
 }
@@ -198,15 +200,16 @@ void top_frame_draw(const struct top_frame *frame, const struct zone *zone, size
     draw_title(frame, zone, page);
     if (!frame->at_ms)
         return;
-    // Where history is cut, an empty stretch would say that nothing ran.
-    timeline.from_ms = MIN_OF(MAX_OF(timeline.from_ms, frame->recent.whole_since_ms), frame->at_ms - 1000);
+    // Start the timeline where the history is complete, because an empty range would suggest that nothing
+    // ran.
+    timeline.from_ms = MIN_OF(MAX_OF(timeline.from_ms, frame->recent.complete_since_ms), frame->at_ms - 1000);
     recent_fill(&frame->recent, &frame->queues, &timeline);
     const size_t wanted[] = {
         [PART_NODES] = HEAD_HEIGHT + frame->member_count,
         [PART_TURNS] = count ? HEAD_HEIGHT + turn_count + (count > turn_count) : 0,
         [PART_TIMELINE] = timeline.row_count ? 1 + TIMELINE_FRAME_HEIGHT + timeline.row_count : 0,
     };
-    share(wanted, height - 1, heights);
+    divide_height(wanted, height - 1, heights);
     if (heights[PART_NODES])
         draw_nodes(frame, heights[PART_NODES], page);
     if (heights[PART_TURNS])

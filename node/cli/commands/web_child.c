@@ -12,7 +12,7 @@ static void terminate(struct buffer *text)
     text->size--;
 }
 
-static void closed(uv_handle_t *handle)
+static void on_close(uv_handle_t *handle)
 {
     struct web_child *child = handle->data;
     if (--child->open_count)
@@ -25,7 +25,7 @@ static void closed(uv_handle_t *handle)
 static void close_once(void *handle)
 {
     if (!uv_is_closing(handle))
-        uv_close(handle, closed);
+        uv_close(handle, on_close);
 }
 
 static struct buffer *text_of(uv_handle_t *pipe)
@@ -34,7 +34,7 @@ static struct buffer *text_of(uv_handle_t *pipe)
     return pipe == (uv_handle_t *)&child->pipes[1] ? &child->out : &child->err;
 }
 
-static void give_memory(uv_handle_t *pipe, size_t wanted, uv_buf_t *ret_memory)
+static void on_alloc(uv_handle_t *pipe, size_t wanted, uv_buf_t *ret_memory)
 {
     struct buffer *text = text_of(pipe);
     (void)wanted;
@@ -42,36 +42,37 @@ static void give_memory(uv_handle_t *pipe, size_t wanted, uv_buf_t *ret_memory)
     *ret_memory = uv_buf_init((char *)text->data + text->size, READ_SIZE);
 }
 
-static void bytes_read(uv_stream_t *pipe, ssize_t size, const uv_buf_t *memory)
+static void on_read(uv_stream_t *pipe, ssize_t size, const uv_buf_t *memory)
 {
     struct buffer *text = text_of((uv_handle_t *)pipe);
     (void)memory;
     if (size < 0)
         close_once(pipe);
     else
-        text->size = MIN_OF(text->size + (size_t)size, (size_t)WEB_CHILD_SAID_SIZE_MAX);
+        text->size = MIN_OF(text->size + (size_t)size, (size_t)WEB_CHILD_OUTPUT_MAX);
 }
 
-static void written(uv_write_t *write, int status)
+static void on_write(uv_write_t *write, int status)
 {
-    (void)status; // a command that does not read has its reason, and says it
+    (void)status; // a child that stops reading reports its own error
     close_once(write->handle);
 }
 
-static void exited(uv_process_t *process, int64_t status, int signal_number)
+static void on_exited(uv_process_t *process, int64_t status, int signal_number)
 {
     struct web_child *child = process->data;
     child->status = signal_number ? COMMAND_FAILED : (int)status;
     close_once(process);
 }
 
-static void talk(struct web_child *child, struct bytes input)
+static void start_io(struct web_child *child, struct bytes input)
 {
-    const uv_buf_t text = uv_buf_init((char *)(uintptr_t)input.data, (unsigned)input.size); // only read
-    if (!input.size || uv_write(&child->write, (uv_stream_t *)&child->pipes[0], &text, 1, written))
+    // Libuv does not modify the data
+    const uv_buf_t text = uv_buf_init((char *)(uintptr_t)input.data, (unsigned)input.size);
+    if (!input.size || uv_write(&child->write, (uv_stream_t *)&child->pipes[0], &text, 1, on_write))
         close_once(&child->pipes[0]);
     for (size_t i = 1; i < COUNT_OF(child->pipes); i++)
-        if (uv_read_start((uv_stream_t *)&child->pipes[i], give_memory, bytes_read))
+        if (uv_read_start((uv_stream_t *)&child->pipes[i], on_alloc, on_read))
             close_once(&child->pipes[i]);
 }
 
@@ -79,8 +80,8 @@ void web_child_start(struct web_child *child, uv_loop_t *loop, const char **argu
 {
     uv_stdio_container_t streams[COUNT_OF(child->pipes)];
     const uv_process_options_t options = {.file = "/proc/self/exe",
-                                          .args = (char **)(uintptr_t)arguments, // exec changes none
-                                          .exit_cb = exited,
+                                          .args = (char **)(uintptr_t)arguments, // exec does not modify argv
+                                          .exit_cb = on_exited,
                                           .stdio = streams,
                                           .stdio_count = COUNT_OF(streams)};
     child->out.size = child->err.size = 0;
@@ -96,10 +97,10 @@ void web_child_start(struct web_child *child, uv_loop_t *loop, const char **argu
     int error = uv_spawn(loop, &child->process, &options);
     child->process.data = child;
     if (!error) {
-        talk(child, input);
+        start_io(child, input);
         return;
     }
-    buffer_add_format(&child->err, "this program cannot start itself: %s", uv_strerror(error));
+    buffer_add_format(&child->err, "cannot start a child process: %s", uv_strerror(error));
     close_once(&child->process);
     for (size_t i = 0; i < COUNT_OF(child->pipes); i++)
         close_once(&child->pipes[i]);

@@ -20,24 +20,25 @@ struct action {
     const char *path, *method;
     bool signs;
     call_step *begin;
-    const char *command, *needs, *takes; // the last two: members of the request, with commas between them
+    // `needs` (one is required) and `takes` (allowed) are comma-separated lists of request fields
+    const char *command, *needs, *takes;
 };
 
 struct web_person_call {
     struct web_person_call *next;
     struct web_person *person;
     const struct action *action;
-    struct http_client *client; // NULL: it has gone, or was answered
+    struct http_client *client; // NULL once the client has disconnected or been answered
     struct http_watcher watcher;
-    json_t *asked, *answer; // owned
+    json_t *fields, *answer; // owned
     struct web_child child;
-    call_step *then; // when the child has ended; NULL: none runs
+    call_step *then; // step to run when the child exits, or NULL if no child is running
 };
 
-// NULL: it is not there.
-static const char *asked(const struct web_person_call *call, const char *name)
+// Returns the request's string field `name`, or NULL if it is absent.
+static const char *field(const struct web_person_call *call, const char *name)
 {
-    return json_string_value(json_object_get(call->asked, name));
+    return json_string_value(json_object_get(call->fields, name));
 }
 
 // ---- children ----
@@ -79,7 +80,7 @@ static void start(struct web_person_call *call, struct words *words, const char 
 static void start_apply(struct web_person_call *call, const char *text, bool is_dry, call_step *then)
 {
     struct words words = words_of(call, "apply", "-");
-    const char *version = asked(call, "version");
+    const char *version = field(call, "version");
     add_word(&words, "--json");
     add_option(&words, "--replaces", version && !version[0] ? "none" : version);
     if (is_dry)
@@ -87,8 +88,8 @@ static void start_apply(struct web_person_call *call, const char *text, bool is_
     start(call, &words, text, then);
 }
 
-// What it wrote to stderr, without the name of the program before each line.
-static json_t *said(const struct web_person_call *call)
+// Returns the child's stderr as a JSON string, without the "katydid: " prefix on each line.
+static json_t *child_stderr(const struct web_person_call *call)
 {
     static const char PREFIX[] = "katydid: ";
     CLEANUP(buffer_deinit) struct buffer text = {0};
@@ -100,8 +101,8 @@ static json_t *said(const struct web_person_call *call)
     return document_bytes(buffer_view(&text));
 }
 
-// NULL: it printed no JSON.
-static json_t *printed(const struct web_person_call *call)
+// Returns the child's stdout parsed as JSON, or NULL if it is not JSON.
+static json_t *child_json(const struct web_person_call *call)
 {
     return json_loads((const char *)call->child.out.data, 0, NULL);
 }
@@ -112,7 +113,7 @@ static const char *text_in(const json_t *object, const char *name)
     return text ? text : "";
 }
 
-// ---- answers ----
+// ---- responses ----
 
 static void respond(struct web_person_call *call, unsigned status, json_t *document)
 {
@@ -122,7 +123,7 @@ static void respond(struct web_person_call *call, unsigned status, json_t *docum
     json_decref(document);
 }
 
-// False: it went well.
+// Sends an error response and returns true if the child failed.
 static bool refuse_if_failed(struct web_person_call *call)
 {
     int status = call->child.status;
@@ -133,30 +134,31 @@ static bool refuse_if_failed(struct web_person_call *call)
             : status == COMMAND_NOT_FOUND ? 404
             : status == COMMAND_NO_AGENT  ? 503
                                           : 409,
-            json_pack("{s:[], s:{s:i, s:o}}", "replies", "end", "exit_status", status, "text", said(call)));
+            json_pack("{s:[], s:{s:i, s:o}}", "replies", "end", "exit_status", status, "text",
+                      child_stderr(call)));
     return true;
 }
 
-static void tell_done(struct web_person_call *call)
+static void reply_done(struct web_person_call *call)
 {
     if (!refuse_if_failed(call))
-        respond(call, 200, json_pack("{s:o?, s:o}", "done", printed(call), "said", said(call)));
+        respond(call, 200, json_pack("{s:o?, s:o}", "done", child_json(call), "said", child_stderr(call)));
 }
 
-static void tell_me(struct web_person_call *call)
+static void reply_me(struct web_person_call *call)
 {
-    json_auto_t *plan = printed(call);
+    json_auto_t *plan = child_json(call);
     const json_t *signer = json_object_get(plan, "signer");
     respond(call, 200,
             json_pack("{s:s, s:b, s:o}", "operator", text_in(signer, "name"), "is_sealed",
                       json_is_true(json_object_get(signer, "is_sealed")), "problem",
-                      signer ? json_string("") : said(call)));
+                      signer ? json_string("") : child_stderr(call)));
 }
 
-// Who would sign nothing would sign anything else.
-static void ask_me(struct web_person_call *call)
+// Handles /person/me. A dry run of an empty job file shows which operator key would sign.
+static void begin_me(struct web_person_call *call)
 {
-    start_apply(call, FILE_HEAD " {}\n", true, tell_me);
+    start_apply(call, FILE_HEAD " {}\n", true, reply_me);
 }
 
 static json_t *version_document(const json_t *definition)
@@ -165,11 +167,11 @@ static json_t *version_document(const json_t *definition)
                      text_in(definition, "by"), "at", text_in(definition, "at"));
 }
 
-static void tell_job(struct web_person_call *call)
+static void reply_job(struct web_person_call *call)
 {
     if (refuse_if_failed(call))
         return;
-    json_t *shown = printed(call), *conflicts = json_array();
+    json_t *shown = child_json(call), *conflicts = json_array();
     const json_t *definition = json_object_get(shown, "definition"),
                  *others = json_object_get(shown, "conflicts");
     json_t *answer = version_document(definition);
@@ -186,82 +188,85 @@ static void tell_job(struct web_person_call *call)
     json_decref(shown);
 }
 
-static void ask_job(struct web_person_call *call)
+static void begin_job(struct web_person_call *call)
 {
-    struct words words = words_of(call, "show", asked(call, "job"));
+    struct words words = words_of(call, "show", field(call, "job"));
     add_word(&words, "--json");
-    start(call, &words, NULL, tell_job);
+    start(call, &words, NULL, reply_job);
 }
 
-static void tell_check(struct web_person_call *call)
+static void reply_check(struct web_person_call *call)
 {
-    json_auto_t *plan = call->child.status == COMMAND_DONE ? printed(call) : NULL;
+    json_auto_t *plan = call->child.status == COMMAND_DONE ? child_json(call) : NULL;
     respond(call, 200,
             json_pack("{s:b, s:O, s:s, s:o}", "is_fine", plan != NULL, "explanation", call->answer, "diff",
-                      text_in(plan, "diff"), "said", said(call)));
+                      text_in(plan, "diff"), "said", child_stderr(call)));
 }
 
-// The dry run says all warnings again, and those that take the fleet to see.
-static void ask_difference(struct web_person_call *call)
+// Follows `check` with a dry run of `apply`, which yields the diff, repeats the warnings and adds those that
+// need the fleet.
+static void begin_diff(struct web_person_call *call)
 {
     call->answer = document_bytes(buffer_view(&call->child.out));
     if (call->child.status == COMMAND_DONE)
-        start_apply(call, asked(call, "text"), true, tell_check);
+        start_apply(call, field(call, "text"), true, reply_check);
     else
-        tell_check(call);
+        reply_check(call);
 }
 
-static void ask_check(struct web_person_call *call)
+static void begin_check(struct web_person_call *call)
 {
     struct words words = words_of(call, "check", "-");
-    start(call, &words, asked(call, "text"), ask_difference);
+    start(call, &words, field(call, "text"), begin_diff);
 }
 
-// Who is asked for a passphrase on the terminal has to know what for: the link may be in other hands.
+// Prints the change on the terminal, then signs it. The user must see what a passphrase prompt is for,
+// because someone else may have the link.
 static void sign_text(struct web_person_call *call)
 {
     if (refuse_if_failed(call))
         return;
-    json_auto_t *plan = printed(call);
+    json_auto_t *plan = child_json(call);
     const json_t *added = json_array_get(json_object_get(plan, "added"), 0),
                  *changed = json_array_get(json_object_get(plan, "changed"), 0);
     print_notice("the page signs: apply %s",
                  added || changed ? json_string_value(added ? added : changed) : "");
-    fputs(text_in(plan, "diff"), stderr); // harmless already
-    start_apply(call, asked(call, "text"), false, tell_done);
+    fputs(text_in(plan, "diff"), stderr); // already escaped for the terminal
+    start_apply(call, field(call, "text"), false, reply_done);
 }
 
-static void ask_apply(struct web_person_call *call)
+static void begin_apply(struct web_person_call *call)
 {
-    start_apply(call, asked(call, "text"), true, sign_text);
+    start_apply(call, field(call, "text"), true, sign_text);
 }
 
-static void ask_order(struct web_person_call *call)
+static void begin_command(struct web_person_call *call)
 {
-    const char *meant = asked(call, "run") ? asked(call, "run") : asked(call, "job");
-    struct words words = words_of(call, call->action->command, meant);
+    const char *target = field(call, "run") ? field(call, "run") : field(call, "job");
+    struct words words = words_of(call, call->action->command, target);
     add_word(&words, "--json");
-    add_option(&words, "--for", asked(call, "for"));
-    add_option(&words, "--note", asked(call, "note"));
-    print_notice("the page signs: %s %s", call->action->command, meant);
-    start(call, &words, NULL, tell_done);
+    add_option(&words, "--for", field(call, "for"));
+    add_option(&words, "--note", field(call, "note"));
+    print_notice("the page signs: %s %s", call->action->command, target);
+    start(call, &words, NULL, reply_done);
 }
 
 // ---- requests ----
 
 static const struct action ACTIONS[] = {
-    {"/person/me", "GET", false, ask_me, NULL, "", ""},
-    {"/person/job", "GET", false, ask_job, NULL, "job", "job"},
-    {"/person/check", "POST", false, ask_check, NULL, "text", "text,version,job"},
-    {"/person/apply", "POST", true, ask_apply, NULL, "text", "text,version,job"},
-    {"/person/run", "POST", true, ask_order, "run", "job", "job"},
-    {"/person/pause", "POST", true, ask_order, "pause", "job", "job,for,note"},
-    {"/person/resume", "POST", true, ask_order, "resume", "job", "job"},
-    {"/person/cancel", "POST", true, ask_order, "cancel", "job,run", "job,run"},
+    {"/person/me", "GET", false, begin_me, NULL, "", ""},
+    {"/person/job", "GET", false, begin_job, NULL, "job", "job"},
+    {"/person/check", "POST", false, begin_check, NULL, "text", "text,version,job"},
+    {"/person/apply", "POST", true, begin_apply, NULL, "text", "text,version,job"},
+    {"/person/run", "POST", true, begin_command, "run", "job", "job"},
+    {"/person/pause", "POST", true, begin_command, "pause", "job", "job,for,note"},
+    {"/person/resume", "POST", true, begin_command, "resume", "job", "job"},
+    {"/person/cancel", "POST", true, begin_command, "cancel", "job,run", "job,run"},
 };
 
-// Names stand alone on a command line, so none may look like an option. All else follows its option.
-static bool is_fit(const char *name, const char *value)
+// Validates a request field. Job and run names become positional arguments, so they must not look like
+// options. Other values follow their option and are only limited in length.
+static bool is_valid_field(const char *name, const char *value)
 {
     char namespace_name[NAME_ROOM], job[NAME_ROOM];
     if (strcmp(name, "job") == 0 || strcmp(name, "run") == 0)
@@ -269,31 +274,32 @@ static bool is_fit(const char *name, const char *value)
     return strcmp(name, "text") == 0 || strlen(value) <= WORD_SIZE_MAX;
 }
 
-// False: it has been refused.
-static bool is_complete(const struct action *action, json_t *members, struct http_client *client)
+// Validates the request's fields. Returns false after sending an error response.
+static bool check_fields(const struct action *action, json_t *members, struct http_client *client)
 {
     bool has_need = !action->needs[0];
     for (void *at = json_object_iter(members); at; at = json_object_iter_next(members, at)) {
         const char *name = json_object_iter_key(at), *value = json_string_value(json_object_iter_value(at));
-        if (!name[0] || !name_is_listed(name, action->takes) || !value || !is_fit(name, value)) {
-            http_refuse(client, 400,
-                        "%s takes these texts and no others, and jobs and runs by their names: %s",
+        if (!name[0] || !name_is_listed(name, action->takes) || !value || !is_valid_field(name, value)) {
+            http_refuse(client, 400, "%s accepts only these string fields, with valid job and run names: %s",
                         action->path, action->takes);
             return false;
         }
         has_need |= name_is_listed(name, action->needs);
     }
-    bool has_version = action->begin != ask_apply || json_object_get(members, "version");
+    bool has_version = action->begin != begin_apply || json_object_get(members, "version");
     if (!has_need || !has_version)
         http_refuse(client, 400, "%s needs a JSON object with: %s", action->path,
                     has_need ? "version" : action->needs);
     return has_need && has_version;
 }
 
-// NULL where it is no JSON.
+// Returns the request's fields from its JSON body or its `job` query parameter, or NULL if there are none or
+// the JSON is invalid.
 static json_t *read_members(const struct http_request *request)
 {
-    CLEANUP(arena_deinit) struct arena arena = {.ceiling = SIZE_MAX}; // the head is bounded
+    // The request header's size is already limited
+    CLEANUP(arena_deinit) struct arena arena = {.ceiling = SIZE_MAX};
     const char *job = route_find_value(request->query, "job", &arena);
     return request->body.size ? json_loadb((const char *)request->body.data, request->body.size,
                                            JSON_REJECT_DUPLICATES, NULL)
@@ -301,20 +307,22 @@ static json_t *read_members(const struct http_request *request)
                               : NULL;
 }
 
-// One signature at a time: there is one terminal to ask on.
-static bool has_room(const struct web_person *person, const struct action *action, struct http_client *client)
+// Returns true if another call may start; otherwise responds with 429. Only one call may sign at a time,
+// because there is one terminal for passphrase prompts.
+static bool check_capacity(const struct web_person *person, const struct action *action,
+                           struct http_client *client)
 {
     size_t count = 0;
     for (const struct web_person_call *call = person->calls; call; call = call->next, count++) {
         if (action->signs && call->action->signs) {
             http_refuse(client, 429,
-                        "something else is being signed; see whether the terminal of `katydid web` asks for "
-                        "a passphrase");
+                        "another signature is in progress; check whether `katydid web` is asking for a "
+                        "passphrase in its terminal");
             return false;
         }
     }
     if (count >= CALL_COUNT_MAX)
-        http_refuse(client, 429, "too much is asked at once; try again in a moment");
+        http_refuse(client, 429, "too many requests; try again in a moment");
     return count < CALL_COUNT_MAX;
 }
 
@@ -325,7 +333,7 @@ static void call_free(struct web_person_call *call)
         link = &(*link)->next;
     *link = call->next;
     web_child_deinit(&call->child);
-    json_decref(call->asked);
+    json_decref(call->fields);
     json_decref(call->answer);
     free(call);
 }
@@ -341,13 +349,14 @@ static void child_ended(struct web_child *child)
         call_free(call);
 }
 
-static void drained(struct http_watcher *watcher)
+static void on_drained(struct http_watcher *watcher)
 {
-    (void)watcher; // an answer is one piece
+    (void)watcher; // responses are sent in one piece
 }
 
-// What signs is seen through: it may hold the terminal, or be half way.
-static void gone(struct http_watcher *watcher, struct http_client *client)
+// Handles a client disconnect. A signing child is left to finish, because it may be prompting on the terminal
+// or be partly done.
+static void on_disconnect(struct http_watcher *watcher, struct http_client *client)
 {
     struct web_person_call *call = CONTAINER_OF(watcher, struct web_person_call, watcher);
     (void)client;
@@ -364,8 +373,8 @@ static void begin(struct web_person *person, const struct action *action, struct
                                      .person = person,
                                      .action = action,
                                      .client = client,
-                                     .watcher = {drained, gone},
-                                     .asked = json_incref(members),
+                                     .watcher = {on_drained, on_disconnect},
+                                     .fields = json_incref(members),
                                      .child.ended = child_ended};
     person->calls = call;
     http_watch(client, &call->watcher);
@@ -380,10 +389,10 @@ void web_person_serve(struct web_person *person, struct http_client *client,
         action++;
     json_auto_t *members = read_members(request);
     if (action == ACTIONS + COUNT_OF(ACTIONS))
-        http_refuse(client, 404, "there is nothing at that path");
+        http_refuse(client, 404, "no such path");
     else if (strcmp(action->method, request->method) != 0)
-        http_refuse(client, 405, "that is asked with %s", action->method);
-    else if (is_complete(action, members, client) && has_room(person, action, client))
+        http_refuse(client, 405, "method not allowed; use %s", action->method);
+    else if (check_fields(action, members, client) && check_capacity(person, action, client))
         begin(person, action, client, members);
 }
 
@@ -392,7 +401,7 @@ void web_person_close(struct web_person *person)
     for (struct web_person_call *call = person->calls; call; call = call->next) {
         if (call->client) {
             http_watch(call->client, NULL);
-            http_refuse(call->client, 503, "`katydid web` has ended");
+            http_refuse(call->client, 503, "`katydid web` has stopped");
         }
         call->client = NULL;
         web_child_stop(&call->child);

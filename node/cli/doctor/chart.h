@@ -1,6 +1,6 @@
-// chart.h - all that `doctor` knows of one job: what was signed, how it stands, and its latest due times.
+// chart.h - the facts that `doctor` collects about one job: its definition, status and recent history.
 //
-// Texts live in the arena of the checkup.
+// Strings are allocated in the arena of struct checkup.
 #ifndef NODE_CLI_DOCTOR_CHART_H
 #define NODE_CLI_DOCTOR_CHART_H
 
@@ -8,51 +8,52 @@
 #include "node/cli/doctor/checkup.h"
 
 enum {
-    CHART_ROW_COUNT_MAX = 500, // due times of one job
-    CHART_LATE_MS = 2000,      // a start that is later than this is worth a word
+    CHART_ROW_COUNT_MAX = 500, // maximum number of due times examined per job
+    CHART_LATE_MS = 2000,      // a start delayed by more than this is reported
 };
 
 struct chart {
-    const char *job, *name; // "namespace/name", and as people type it
-    const char *problem;    // a packed reason; "": none
-    const char *when;       // it is due, in words
+    const char *job, *name; // "namespace/name", and the short form that users type
+    const char *problem;    // why the job cannot run, as a packed reason, or "" if it can
+    const char *when;       // description of the job's schedule
     bool is_paused;
-    bool is_wrong;     // its last due time, as `status` judges it
-    bool is_each;      // each node sees to it itself
-    bool is_spread;    // a due time runs on several nodes
-    bool has_shards;   // its tasks do different work, unlike those of other fan-out runs
-    bool replaces;     // its run that goes on, when it is due again
-    bool has_conflict; // another version was written at the same time
+    bool has_failed;   // true if the last due time failed, by the rule of `status`
+    bool is_each;      // true if every node schedules and runs the job itself
+    bool is_spread;    // true if each due time runs on several nodes
+    bool has_shards;   // true if the job is sharded, so that its tasks do different work
+    bool replaces;     // true if a new due time replaces a run still in progress
+    bool has_conflict; // true if another version was saved concurrently
     enum ledger_status last_status;
     int64_t last_due_ms, next_ms;
     uint64_t version, output_limit_bytes;
-    int64_t changed_ms; // when that version was signed
+    int64_t changed_ms; // when the current version was signed
     uint32_t keep_runs;
-    const char **upstreams; // owned; jobs that all have to end well, or it is never due
+    const char **upstreams; // owned; jobs that must all succeed before this job becomes due
     size_t upstream_count, upstream_capacity;
 
-    const struct chart *blocker;     // one of the upstreams, which did not; NULL: none
-    const char *missing;             // one of them that is no job; NULL: none
-    const struct chart *resting;     // one of them that is paused; NULL: none
-    const struct control_turn *turn; // of a run of it that waits in a queue; NULL: none
-    size_t alike_count;              // other jobs with the same problem, which are told with this one
-    bool is_told;                    // with another
-    bool is_suspect;                 // among the runs of the fleet there was one of it to look into
-    struct control_run *rows;        // owned, newest first, older than the checkup's since_ms too
+    const struct chart *blocker;            // an upstream job that did not succeed, or NULL
+    const char *missing;                    // name of an upstream job that does not exist, or NULL
+    const struct chart *paused_upstream;    // an upstream job that is paused, or NULL
+    const struct control_queue_entry *turn; // queue entry of a waiting run of this job, or NULL
+    size_t alike_count;       // number of other jobs with the same problem, reported with this one
+    bool is_reported;         // true if the problem is reported together with another job's
+    bool is_suspect;          // true if the fleet's history has a run of this job to examine
+    struct control_run *rows; // owned; history, newest first; may go back beyond --since
     size_t row_count, row_capacity;
 };
 
 void chart_init(struct chart *chart, struct checkup *checkup, const struct job_view *view);
 void chart_deinit(struct chart *chart);
-void chart_ask_rows(struct chart *chart, struct checkup *checkup);
+void chart_fetch_rows(struct chart *chart, struct checkup *checkup);
 
-// It lies in the time that is looked at, or it is what went wrong last, however long ago.
+// Returns true if the row is within the examined period, or is the job's latest failure, however old.
 bool chart_is_of_interest(const struct chart *chart, const struct checkup *checkup,
                           const struct control_run *row);
-// How much later than its due time and jitter it started, or has not yet; 0: that is no question of this row.
+// Returns the run's start delay in ms beyond its due time and jitter, up to now if it has not started.
+// Returns 0 if lateness does not apply to this row.
 int64_t chart_late_ms(const struct control_run *row, int64_t now_ms);
 
-// The command for the finding that was added last: the story of this row, or what its run wrote.
+// These add a suggested `katydid why` or `katydid logs` command for the row to the most recent finding.
 void chart_advise_why(const struct chart *chart, struct checkup *checkup, const struct control_run *row);
 void chart_advise_logs(struct checkup *checkup, const struct control_run *row);
 

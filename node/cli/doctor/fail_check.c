@@ -6,23 +6,25 @@
 #include "node/io/clock.h"
 #include "proto/reason.h"
 
-enum { READ_MS = 5000 }; // for the last line of a log
+enum { READ_MS = 5000 }; // time limit for fetching the last line of a log
 
 struct failures {
     const struct control_run *newest;
-    const struct control_run *first; // of those in a row with it
-    const struct control_run *good;  // the run before that; NULL: none is on record
-    uint64_t row_count;              // due times from the first to the newest
-    uint64_t count;                  // due times in the time that is looked at
+    const struct control_run *first; // oldest of the consecutive failures that end with `newest`
+    const struct control_run *good;  // last successful run before `first`, or NULL if none is recorded
+    uint64_t row_count;              // number of consecutive failed due times, from `first` to `newest`
+    uint64_t count;                  // number of failed due times in the examined period
 };
 
-// No command runs for a whole: its parts tell where and how.
+// Returns true if the row is a failed command. A fan-out run has no command of its own, so only its tasks
+// count.
 static bool is_failure(const struct control_run *row)
 {
     return ledger_status_is(row->status, LEDGER_IS_FAILURE) && !row->part_count;
 }
 
-// A whole may fail though none of its parts ran and failed.
+// Returns the newest failure to report, or NULL. For a fan-out run this is its first failed task, or the run
+// itself if no task ran and failed.
 static const struct control_run *find_newest(const struct checkup *checkup, const struct chart *chart)
 {
     for (const struct control_run *row = chart->rows; row < chart->rows + chart->row_count; row++) {
@@ -37,7 +39,8 @@ static const struct control_run *find_newest(const struct checkup *checkup, cons
     return NULL;
 }
 
-// Of a job on several nodes, what goes well elsewhere ends no row of failures.
+// Counts the failures up to `newest`. For a job that runs on several nodes, a success on another node does
+// not end the series of consecutive failures.
 static struct failures count_failures(const struct checkup *checkup, const struct chart *chart,
                                       const struct control_run *newest)
 {
@@ -58,31 +61,32 @@ static struct failures count_failures(const struct checkup *checkup, const struc
     return failures;
 }
 
-// " only on pi1 (ok on nas)", " on pi1 and nas alike", " on pi1".
+// Describes on which nodes the job fails, like " only on pi1 (ok on nas)" or " on pi1".
 static struct print_text describe_where(const struct chart *chart, const struct failures *failures)
 {
-    const char *node = failures->newest->node, *also = NULL, *well = NULL;
-    // The others had other work to do, so that they went well says nothing of nodes.
+    const char *node = failures->newest->node, *other_node = NULL, *ok_node = NULL;
+    // Each shard does different work, so the success of other shards says nothing about their nodes.
     if (chart->has_shards && failures->newest->is_part)
         return print_format(" in %s%s%s", failures->newest->part_text, node[0] ? " on " : "", node);
     for (const struct control_run *row = chart->rows; node[0] && row < chart->rows + chart->row_count;
          row++) {
         if (!row->node[0] || strcmp(row->node, node) == 0)
             continue;
-        if (!also && is_failure(row) && row->due_ms >= failures->first->due_ms)
-            also = row->node;
-        // That it went well before a change, or before it last did on this node, says nothing of nodes.
-        if (!well && row->status == LEDGER_OK &&
+        if (!other_node && is_failure(row) && row->due_ms >= failures->first->due_ms)
+            other_node = row->node;
+        // A success on another node is only comparable if it came during the failures, or directly before
+        // them with the same job version.
+        if (!ok_node && row->status == LEDGER_OK &&
             (row->due_ms >= failures->first->due_ms ||
              (row == failures->good && row->started_ms >= chart->changed_ms)))
-            well = row->node;
+            ok_node = row->node;
     }
-    if (also && well)
-        return print_format(" on %s and %s, not on %s", node, also, well);
-    if (also)
-        return print_format(" on every node it ran on (%s, %s)", node, also);
-    if (well)
-        return print_format(" only on %s (ok on %s)", node, well);
+    if (other_node && ok_node)
+        return print_format(" on %s and %s, not on %s", node, other_node, ok_node);
+    if (other_node)
+        return print_format(" on every node it ran on (%s, %s)", node, other_node);
+    if (ok_node)
+        return print_format(" only on %s (ok on %s)", node, ok_node);
     return print_format("%s%s", node[0] ? " on " : "", node);
 }
 
@@ -100,8 +104,8 @@ static struct print_text describe_change(const struct checkup *checkup, const st
     return print_format("%s", good || failures->row_count == 1 ? "" : "; no recorded run succeeded");
 }
 
-// What the shell means by its numbers.
-static const char *gloss(const struct control_run *row)
+// Explains the shell's special exit codes 126 and 127. Returns "" for any other result.
+static const char *explain_exit_code(const struct control_run *row)
 {
     if (row->status == LEDGER_FAILED && row->exit_code == 126)
         return " (a command is not executable)";
@@ -116,7 +120,7 @@ static struct print_text describe_how(const struct checkup *checkup, const struc
                             print_duration(MAX_OF(row->ended_ms - row->started_ms, 0)).text);
     const char *status = row->status == LEDGER_FAILED && code ? "" : ledger_status_text(row->status);
     struct print_text how = print_format("%s%s%s%s", status, status[0] && code ? ", " : "",
-                                         checkup_text(checkup, row->reason).text, gloss(row));
+                                         checkup_text(checkup, row->reason).text, explain_exit_code(row));
     name_trim(how.text);
     return how;
 }
@@ -132,7 +136,7 @@ static void advise(struct checkup *checkup, const struct chart *chart, const str
         chart_advise_why(chart, checkup, row);
 }
 
-static void tell_cancelled(struct checkup *checkup, const struct chart *chart)
+static void add_cancelled(struct checkup *checkup, const struct chart *chart)
 {
     const struct control_run *newest = NULL;
     size_t count = 0;
@@ -152,16 +156,16 @@ static void tell_cancelled(struct checkup *checkup, const struct chart *chart)
 void fail_check_job(struct checkup *checkup, const struct chart *chart)
 {
     const struct control_run *row = find_newest(checkup, chart);
-    tell_cancelled(checkup, chart);
+    add_cancelled(checkup, chart);
     if (!row)
         return;
     const struct failures failures = count_failures(checkup, chart, row);
-    const bool still_fails = (chart->is_wrong && ledger_status_is(chart->last_status, LEDGER_IS_FAILURE)) ||
+    const bool still_fails = (chart->has_failed && ledger_status_is(chart->last_status, LEDGER_IS_FAILURE)) ||
                              reason_code(chart->problem) == REASON_SELF_PAUSED;
     const uint64_t count = still_fails ? failures.row_count : failures.count;
     const struct print_text line =
         row->output_bytes && !row->part_count && checkup_has_time(checkup)
-            ? last_run_ask_line(&checkup->client, &row->run, clock_now_ms() + READ_MS)
+            ? last_run_fetch_line(&checkup->client, &row->run, clock_now_ms() + READ_MS)
             : print_format("%s", "");
     const struct print_text at = checkup_time(checkup, still_fails ? failures.first->due_ms : row->due_ms);
     const struct print_text when = count == 1
@@ -169,7 +173,7 @@ void fail_check_job(struct checkup *checkup, const struct chart *chart)
                                        : print_format("%llu times%s %s", (unsigned long long)count,
                                                       still_fails ? " in a row since" : ", last at", at.text);
     const struct report_finding finding = {
-        .kind = "failed", .needs_person = still_fails, .job = chart->job, .quote = line.text};
+        .kind = "failed", .needs_action = still_fails, .job = chart->job, .quote = line.text};
     report_add(&checkup->report, &finding, "%s failed %s,%s: %s%s", chart->name, when.text,
                describe_where(chart, &failures).text, describe_how(checkup, row).text,
                still_fails                       ? describe_change(checkup, chart, &failures).text

@@ -1,7 +1,8 @@
-// fail_check.h - did a job fail: how, since when, where, since which version, and with which last words?
+// fail_check.h - the `doctor` check for failed runs: how, where and since when a job fails, and its last
+// output.
 //
-// A run does not tell which version it was of. A change is named where it lies between the last run that
-// went well and the first that did not.
+// Runs do not record the version of their definition. A change to the job is therefore mentioned only if it
+// was made between the last successful run and the first failed one.
 #ifndef NODE_CLI_DOCTOR_FAIL_CHECK_H
 #define NODE_CLI_DOCTOR_FAIL_CHECK_H
 

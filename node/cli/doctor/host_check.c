@@ -16,13 +16,15 @@
 #include "proto/text.h"
 
 enum {
-    ROOM_BYTES_MIN = 256 * 1024 * 1024, // as much as a node ever stores; of a small disk a twentieth will do
-    ROOM_SHARE_MIN = 20,
+    // The disk is reported as low if free space is below both 256 MiB (the most that a node stores) and 1/20
+    // of its size.
+    FREE_BYTES_MIN = 256 * 1024 * 1024,
+    FREE_SHARE_MIN = 20,
 };
 
-static const struct report_finding AGENT = {.kind = "agent", .needs_person = true};
+static const struct report_finding AGENT = {.kind = "agent", .needs_action = true};
 
-// The service manager that has a file for this node; NULL: none.
+// Returns the running service manager if it has a service for this node, or NULL.
 static const struct manager *find_service(const struct checkup *checkup)
 {
     const struct manager *manager = manager_find_running();
@@ -35,7 +37,7 @@ static const struct manager *find_service(const struct checkup *checkup)
 static bool is_port_taken(int type)
 {
     const struct sockaddr_in any = {.sin_family = AF_INET, .sin_port = htons(OPTION_PORT_DEFAULT)};
-    const int reuse = type == SOCK_STREAM; // connections that linger are in nobody's way
+    const int reuse = type == SOCK_STREAM; // ignore connections in TIME_WAIT
     int probe = socket(AF_INET, type | SOCK_CLOEXEC, 0);
     if (probe < 0)
         return false;
@@ -66,7 +68,7 @@ void host_check_absent(struct checkup *checkup)
     report_command(report, "ss -lntup sport = :%d", OPTION_PORT_DEFAULT);
 }
 
-// Who listens at the other end; 0: not known.
+// Returns the pid of the runner, which listens on the control socket, or 0 if unknown.
 static pid_t find_runner(const struct checkup *checkup)
 {
     struct ucred peer = {0};
@@ -74,15 +76,16 @@ static pid_t find_runner(const struct checkup *checkup)
     return getsockopt(checkup->client.socket, SOL_SOCKET, SO_PEERCRED, &peer, &size) == 0 ? peer.pid : 0;
 }
 
-// "" where it cannot be read.
+// Returns the contents of /proc/PID/FILE, or "" if it cannot be read.
 static const char *read_proc(struct checkup *checkup, long pid, const char *file)
 {
     CLEANUP(buffer_deinit) struct buffer text = {0};
-    return checkup_keep(checkup, wording_load(print_format("/proc/%ld/%s", pid, file).text, &text));
+    return checkup_copy(checkup, wording_load(print_format("/proc/%ld/%s", pid, file).text, &text));
 }
 
-// The runner's children are the network process and jobs, and a job may be frozen on purpose.
-static bool is_stopped_like(struct checkup *checkup, long pid, const char *name)
+// Returns true if the process is stopped and has the runner's command name. The name check excludes the
+// runner's job processes, which may be frozen on purpose.
+static bool is_stopped_agent(struct checkup *checkup, long pid, const char *name)
 {
     const char *state = strrchr(read_proc(checkup, pid, "stat"), ')');
     return state && text_starts_with(state, ") T") &&
@@ -97,7 +100,7 @@ bool host_check_stopped(struct checkup *checkup)
     struct print_text stopped = {""};
     char *rest;
     for (long pid = runner; pid > 0 && name[0]; pid = strtol(children, &rest, 10), children = rest)
-        if (is_stopped_like(checkup, pid, name))
+        if (is_stopped_agent(checkup, pid, name))
             stopped = print_format("%s %ld", stopped.text, pid);
     if (!stopped.text[0])
         return false;
@@ -107,18 +110,18 @@ bool host_check_stopped(struct checkup *checkup)
     return true;
 }
 
-void host_check_mute(struct checkup *checkup)
+void host_check_hung(struct checkup *checkup)
 {
     const struct manager *service = find_service(checkup);
-    const char *said = checkup->client.end.text;
+    const char *error = checkup->client.end.text;
     const long runner = find_runner(checkup);
-    if (checkup->is_mute || !said[0])
+    if (checkup->timed_out || !error[0])
         report_add(&checkup->report, &AGENT,
                    "the agent is running but has not responded for %s: it may be stuck on disk I/O, or the "
                    "machine is overloaded",
-                   print_duration(CHECKUP_SILENCE_MS).text);
+                   print_duration(CHECKUP_TIMEOUT_MS).text);
     else
-        report_add(&checkup->report, &AGENT, "the agent is running but returned an error: %s", said);
+        report_add(&checkup->report, &AGENT, "the agent is running but returned an error: %s", error);
     if (service)
         report_command(&checkup->report, "%s", service->log);
     else
@@ -127,7 +130,7 @@ void host_check_mute(struct checkup *checkup)
 
 // ---- the machine ----
 
-// The database may have been given a disk of its own.
+// Returns the directory of the database, which may be on its own file system.
 static const char *store_path(struct checkup *checkup)
 {
     return wording_format(&checkup->arena, "%s/net", checkup->client.directory);
@@ -142,22 +145,22 @@ void host_check_disk(struct checkup *checkup)
 {
     struct statvfs disk;
     if (statvfs(store_path(checkup), &disk) != 0 || !disk.f_blocks) {
-        report_unseen(&checkup->report, "free disk space");
+        report_skipped(&checkup->report, "free disk space");
         return;
     }
-    const uint64_t room_bytes = (uint64_t)disk.f_bavail * disk.f_frsize;
-    const struct report_finding finding = {.kind = "disk", .needs_person = true};
+    const uint64_t free_bytes = (uint64_t)disk.f_bavail * disk.f_frsize;
+    const struct report_finding finding = {.kind = "disk", .needs_action = true};
     if (disk.f_flag & ST_RDONLY) {
         report_add(&checkup->report, &finding,
                    "the disk of this node is read-only; the kernel may have remounted it after I/O errors");
         report_command(&checkup->report, "dmesg");
-    } else if (room_bytes < ROOM_BYTES_MIN && disk.f_bavail < disk.f_blocks / ROOM_SHARE_MIN) {
+    } else if (free_bytes < FREE_BYTES_MIN && disk.f_bavail < disk.f_blocks / FREE_SHARE_MIN) {
         report_add(&checkup->report, &finding,
                    "the disk of this node has %s left; a node with a full disk accepts no work",
-                   room_bytes ? print_format("only %s", print_size(room_bytes).text).text : "no space");
+                   free_bytes ? print_format("only %s", print_size(free_bytes).text).text : "no space");
         host_check_advise_disk(checkup);
     } else {
-        report_well(&checkup->report, "local disk (%s free)", print_size(room_bytes).text);
+        report_ok(&checkup->report, "local disk (%s free)", print_size(free_bytes).text);
     }
 }
 
@@ -165,8 +168,8 @@ void host_check_boot(struct checkup *checkup)
 {
     const struct manager *service = find_service(checkup);
     const struct report_finding finding = {.kind = "boot"};
-    if (service && file_is_there(AT_FDCWD, service->boot_link)) {
-        report_well(&checkup->report, "starts at boot");
+    if (service && file_exists(AT_FDCWD, service->boot_link)) {
+        report_ok(&checkup->report, "starts at boot");
     } else if (service) {
         report_add(&checkup->report, &finding, "the agent will not start at boot: its service is disabled");
         report_command(&checkup->report, "%s", service->enable);
@@ -175,7 +178,7 @@ void host_check_boot(struct checkup *checkup)
                    "no service starts this agent at boot; stop it if you started it manually, then run:");
         report_command(&checkup->report, "katydid service install");
     } else {
-        report_unseen(&checkup->report, "whether the agent starts at boot");
+        report_skipped(&checkup->report, "whether the agent starts at boot");
     }
 }
 

@@ -1,20 +1,21 @@
-// host_check.h - what can be seen on this machine without a word of its agent.
+// host_check.h - the `doctor` checks of the local machine, which work without a response from the agent.
 #ifndef NODE_CLI_DOCTOR_HOST_CHECK_H
 #define NODE_CLI_DOCTOR_HOST_CHECK_H
 
 #include "node/cli/doctor/checkup.h"
 
-// Nobody listens at the node's directory.
+// Reports that no agent is listening in the node's directory.
 void host_check_absent(struct checkup *checkup);
-// True: a process of the agent that listens there was stopped by a signal, which is reported.
+// Reports agent processes that were stopped by a signal such as SIGSTOP. Returns true if there are any.
 bool host_check_stopped(struct checkup *checkup);
-// It listens, and has not answered.
-void host_check_mute(struct checkup *checkup);
+// Reports an agent that accepts connections but does not reply, or replies with an error.
+void host_check_hung(struct checkup *checkup);
 
 void host_check_disk(struct checkup *checkup);
 void host_check_boot(struct checkup *checkup);
 
-// The command for the finding that was added last: one that shows the disk, one that installs time zones.
+// These add a suggested command to the most recent finding: one shows the disk usage, the other installs time
+// zone data.
 void host_check_advise_disk(struct checkup *checkup);
 void host_check_advise_zones(struct checkup *checkup);
 

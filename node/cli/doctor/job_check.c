@@ -10,23 +10,23 @@
 #include "node/cli/doctor/log_check.h"
 
 enum {
-    RUN_COUNT_MAX = 2000, // in one question about the whole fleet
-    TURN_COUNT_MAX = 100, // of each node
+    RUN_COUNT_MAX = 2000, // row limit of a fleet-wide history query
+    TURN_COUNT_MAX = 100, // queue entries fetched per node
 };
 
-struct ward {
+struct survey {
     struct checkup *checkup;
     struct trust trust;
     struct queues queues;
-    struct chart *charts; // owned, by name
+    struct chart *charts; // owned; sorted by job name
     size_t count, capacity;
 };
 
-static int admit(void *context, const struct job_view *view)
+static int add_job(void *context, const struct job_view *view)
 {
-    struct ward *ward = context;
+    struct survey *survey = context;
     if (view->row)
-        chart_init(APPEND(ward->charts, ward->count, ward->capacity), ward->checkup, view);
+        chart_init(APPEND(survey->charts, survey->count, survey->capacity), survey->checkup, view);
     return COMMAND_DONE;
 }
 
@@ -35,31 +35,31 @@ static int compare_charts(const void *left, const void *right)
     return strcmp(((const struct chart *)left)->job, ((const struct chart *)right)->job);
 }
 
-static struct chart *find(const struct ward *ward, const char *job)
+static struct chart *find(const struct survey *survey, const char *job)
 {
     const struct chart key = {.job = job};
-    return ward->count ? bsearch(&key, ward->charts, ward->count, sizeof key, compare_charts) : NULL;
+    return survey->count ? bsearch(&key, survey->charts, survey->count, sizeof key, compare_charts) : NULL;
 }
 
 // ---- screening ----
 
-static void find_absent_upstreams(const struct ward *ward, struct chart *chart)
+static void find_absent_upstreams(const struct survey *survey, struct chart *chart)
 {
     for (size_t i = 0; i < chart->upstream_count; i++) {
-        const struct chart *upstream = find(ward, chart->upstreams[i]);
+        const struct chart *upstream = find(survey, chart->upstreams[i]);
         if (!upstream)
             chart->missing = name_short_job(chart->upstreams[i]);
         else if (upstream->is_paused)
-            chart->resting = upstream;
+            chart->paused_upstream = upstream;
     }
 }
 
-// True: it has one now, and had none.
-static bool find_blocker(const struct ward *ward, struct chart *chart)
+// Sets chart->blocker to an upstream job that failed or is stuck. Returns true if this call set it.
+static bool find_blocker(const struct survey *survey, struct chart *chart)
 {
     for (size_t i = 0; !chart->blocker && i < chart->upstream_count; i++) {
-        const struct chart *upstream = find(ward, chart->upstreams[i]);
-        if (upstream && (upstream->is_wrong || fire_check_is_stuck(upstream))) {
+        const struct chart *upstream = find(survey, chart->upstreams[i]);
+        if (upstream && (upstream->has_failed || fire_check_is_stuck(upstream))) {
             chart->blocker = upstream;
             return true;
         }
@@ -67,37 +67,39 @@ static bool find_blocker(const struct ward *ward, struct chart *chart)
     return false;
 }
 
-static void find_blockers(const struct ward *ward)
+static void find_blockers(const struct survey *survey)
 {
-    const int depth_max = 16; // of a chain of jobs
+    const int depth_max = 16; // longest dependency chain that is followed
     bool has_more = true;
-    for (size_t i = 0; i < ward->count; i++)
-        find_absent_upstreams(ward, &ward->charts[i]);
+    for (size_t i = 0; i < survey->count; i++)
+        find_absent_upstreams(survey, &survey->charts[i]);
     for (int depth = 0; has_more && depth < depth_max; depth++) {
         has_more = false;
-        for (size_t i = 0; i < ward->count; i++)
-            has_more |= find_blocker(ward, &ward->charts[i]);
+        for (size_t i = 0; i < survey->count; i++)
+            has_more |= find_blocker(survey, &survey->charts[i]);
     }
 }
 
-static void screen_queues(struct ward *ward)
+static void screen_queues(struct survey *survey)
 {
     const struct control_request request = {
-        .kind = CONTROL_QUEUE, .job = ward->checkup->job, .limit = TURN_COUNT_MAX};
-    if (!checkup_has_time(ward->checkup) || !queues_ask(&ward->checkup->client, &request, &ward->queues))
-        report_unseen(&ward->checkup->report, "the queues");
-    for (size_t i = 0; i < ward->queues.turn_count; i++) {
-        const struct control_turn *turn = &ward->queues.turns[i];
-        struct chart *chart =
-            turn->state == CONTROL_WAITING && turn->waited_ms >= CHART_LATE_MS ? find(ward, turn->job) : NULL;
+        .kind = CONTROL_QUEUE, .job = survey->checkup->job, .limit = TURN_COUNT_MAX};
+    if (!checkup_has_time(survey->checkup) ||
+        !queues_fetch(&survey->checkup->client, &request, &survey->queues))
+        report_skipped(&survey->checkup->report, "the queues");
+    for (size_t i = 0; i < survey->queues.turn_count; i++) {
+        const struct control_queue_entry *turn = &survey->queues.turns[i];
+        struct chart *chart = turn->state == CONTROL_WAITING && turn->waited_ms >= CHART_LATE_MS
+                                  ? find(survey, turn->job)
+                                  : NULL;
         if (chart && (!chart->turn || turn->waited_ms > chart->turn->waited_ms))
             chart->turn = turn;
     }
 }
 
-static void screen_runs(struct ward *ward, bool failed)
+static void screen_runs(struct survey *survey, bool failed)
 {
-    struct checkup *checkup = ward->checkup;
+    struct checkup *checkup = survey->checkup;
     struct control_reply reply;
     size_t count = 0;
     checkup_send(checkup, &(struct control_request){.kind = CONTROL_RUNS,
@@ -106,45 +108,46 @@ static void screen_runs(struct ward *ward, bool failed)
                                                     .failed = failed});
     while (checkup_next(checkup, CONTROL_REPLY_RUN, &reply)) {
         const struct control_run *row = &reply.is.run;
-        struct chart *chart = find(ward, row->job);
+        struct chart *chart = find(survey, row->job);
         if (chart)
             chart->is_suspect |= (row->status != LEDGER_OK && row->status != LEDGER_OPEN) ||
                                  row->duplicate_count ||
                                  chart_late_ms(row, checkup->now_ms) >= CHART_LATE_MS ||
                                  (!row->part_count && row->output_bytes > chart->output_limit_bytes);
         if (!row->is_part && ++count == RUN_COUNT_MAX)
-            report_unseen(&checkup->report,
-                          "%s before %s (too many runs; `katydid doctor JOB` looks further back)",
-                          failed ? "failures" : "late starts", checkup_time(checkup, row->due_ms).text);
+            report_skipped(&checkup->report,
+                           "%s before %s (too many runs; `katydid doctor JOB` looks further back)",
+                           failed ? "failures" : "late starts", checkup_time(checkup, row->due_ms).text);
     }
 }
 
-// ---- one by one ----
+// ---- examining single jobs ----
 
-enum urgency { NEEDS_PERSON, FOLLOWS_ANOTHER, HAD_TROUBLE, RESTS, WELL };
+enum urgency { NEEDS_ACTION, BLOCKED_UPSTREAM, HAD_PROBLEM, PAUSED, HEALTHY };
 
 static enum urgency urgency_of(const struct chart *chart)
 {
-    if (chart->is_wrong || fire_check_is_stuck(chart))
-        return chart->blocker ? FOLLOWS_ANOTHER : NEEDS_PERSON;
-    if (chart->is_paused || chart->problem[0] || chart->resting)
-        return RESTS;
-    return chart->is_suspect || chart->turn || chart->has_conflict ? HAD_TROUBLE : WELL;
+    if (chart->has_failed || fire_check_is_stuck(chart))
+        return chart->blocker ? BLOCKED_UPSTREAM : NEEDS_ACTION;
+    if (chart->is_paused || chart->problem[0] || chart->paused_upstream)
+        return PAUSED;
+    return chart->is_suspect || chart->turn || chart->has_conflict ? HAD_PROBLEM : HEALTHY;
 }
 
-// Its owner may know more than those who keep its runs.
-static void tell_wrong(struct checkup *checkup, const struct chart *chart)
+// Reports a failed last run that the fetched history does not show. The job's owner may have newer
+// information than the replicas.
+static void add_last_failure(struct checkup *checkup, const struct chart *chart)
 {
     const char *kind = ledger_status_is(chart->last_status, LEDGER_IS_FAILURE) ? "failed" : "not_fired";
     report_add(&checkup->report,
-               &(struct report_finding){.kind = kind, .needs_person = true, .job = chart->job},
+               &(struct report_finding){.kind = kind, .needs_action = true, .job = chart->job},
                "the last run of %s, due %s, %s", chart->name, checkup_time(checkup, chart->last_due_ms).text,
                print_outcome(chart->last_status));
     report_command(&checkup->report, "katydid why %s", chart->name);
 }
 
-// What a split leaves behind.
-static void tell_doubles(struct checkup *checkup, const struct chart *chart)
+// Reports duplicate runs and conflicting edits, both of which a network partition can cause.
+static void add_duplicates(struct checkup *checkup, const struct chart *chart)
 {
     const struct report_finding finding = {.kind = "double", .job = chart->job};
     const struct control_run *newest = NULL;
@@ -168,83 +171,84 @@ static void tell_doubles(struct checkup *checkup, const struct chart *chart)
     }
 }
 
-// False: nothing was found.
-static bool look_into(struct ward *ward, struct chart *chart)
+// Runs all checks on one job. Returns true if they added a finding.
+static bool examine_job(struct survey *survey, struct chart *chart)
 {
-    struct checkup *checkup = ward->checkup;
+    struct checkup *checkup = survey->checkup;
     const size_t before = checkup->report.count;
-    chart_ask_rows(chart, checkup);
+    chart_fetch_rows(chart, checkup);
     fail_check_job(checkup, chart);
-    fire_check_job(checkup, &ward->trust, chart);
-    if (chart->is_wrong && !report_count_needs(&checkup->report, chart->job))
-        tell_wrong(checkup, chart);
+    fire_check_job(checkup, &survey->trust, chart);
+    if (chart->has_failed && !report_count_needs(&checkup->report, chart->job))
+        add_last_failure(checkup, chart);
     late_check_job(checkup, chart);
     log_check_job(checkup, chart);
-    tell_doubles(checkup, chart);
+    add_duplicates(checkup, chart);
     return checkup->report.count > before;
 }
 
-// One machine that is away may hold thousands, which are to leave room for the others.
-static void gather_alike(const struct ward *ward, struct chart *chart)
+// Merges other jobs with the same problem into this job's finding. One offline node may block thousands of
+// jobs, which would otherwise crowd out all other findings.
+static void group_alike(const struct survey *survey, struct chart *chart)
 {
     for (struct chart *other = chart + 1;
-         chart->problem[0] && !chart->is_paused && other < ward->charts + ward->count; other++) {
+         chart->problem[0] && !chart->is_paused && other < survey->charts + survey->count; other++) {
         if (urgency_of(other) != urgency_of(chart) || other->is_paused ||
             strcmp(other->problem, chart->problem) != 0)
             continue;
-        other->is_told = true;
+        other->is_reported = true;
         chart->alike_count++;
     }
 }
 
-struct rest { // jobs with trouble that were not looked into
-    size_t count, needy_count;
+struct rest { // jobs with problems that were not examined
+    size_t count, urgent_count;
     const struct chart *first;
 };
 
-static void tell_rest(struct checkup *checkup, const struct rest *rest)
+static void add_remainder(struct checkup *checkup, const struct rest *rest)
 {
     if (!rest->count)
         return;
-    const struct report_finding finding = {.kind = "more", .needs_person = rest->needy_count > 0};
-    if (rest->needy_count) {
+    const struct report_finding finding = {.kind = "more", .needs_action = rest->urgent_count > 0};
+    if (rest->urgent_count) {
         report_add(&checkup->report, &finding, "and %s failed or cannot run, such as %s",
-                   print_count(rest->needy_count, "more job").text, rest->first->name);
+                   print_count(rest->urgent_count, "more job").text, rest->first->name);
         report_command(&checkup->report, "katydid jobs");
     } else {
         report_add(&checkup->report, &finding, "and %s with a past problem or a pause",
                    print_count(rest->count, "more job").text);
         report_command(&checkup->report, "katydid doctor %s", rest->first->name);
     }
-    report_unseen(&checkup->report, "the causes for %s", print_count(rest->count, "job").text);
+    report_skipped(&checkup->report, "the causes for %s", print_count(rest->count, "job").text);
 }
 
-static void look_into_fleet(struct ward *ward)
+static void examine_fleet(struct survey *survey)
 {
-    struct checkup *checkup = ward->checkup;
+    struct checkup *checkup = survey->checkup;
     struct rest rest = {0};
     size_t seen = 0, troubled = 0;
-    screen_runs(ward, false);
-    screen_runs(ward, true);
-    for (enum urgency urgency = 0; urgency < WELL; urgency++)
-        for (struct chart *chart = ward->charts; chart < ward->charts + ward->count; chart++) {
-            if (urgency_of(chart) != urgency || chart->is_told)
+    screen_runs(survey, false);
+    screen_runs(survey, true);
+    for (enum urgency urgency = 0; urgency < HEALTHY; urgency++)
+        for (struct chart *chart = survey->charts; chart < survey->charts + survey->count; chart++) {
+            if (urgency_of(chart) != urgency || chart->is_reported)
                 continue;
             if (seen++ < JOB_CHECK_COUNT_MAX && checkup_has_time(checkup)) {
-                gather_alike(ward, chart);
-                troubled += look_into(ward, chart) + chart->alike_count;
+                group_alike(survey, chart);
+                troubled += examine_job(survey, chart) + chart->alike_count;
                 continue;
             }
             rest.first = rest.count++ ? rest.first : chart;
-            rest.needy_count += urgency < HAD_TROUBLE;
+            rest.urgent_count += urgency < HAD_PROBLEM;
         }
-    tell_rest(checkup, &rest);
-    if (troubled + rest.count < ward->count)
-        report_well(&checkup->report, "%zu of %s", ward->count - troubled - rest.count,
-                    print_count(ward->count, "job").text);
+    add_remainder(checkup, &rest);
+    if (troubled + rest.count < survey->count)
+        report_ok(&checkup->report, "%zu of %s", survey->count - troubled - rest.count,
+                  print_count(survey->count, "job").text);
 }
 
-static void tell_not_due(struct checkup *checkup, const struct chart *chart)
+static void add_not_due(struct checkup *checkup, const struct chart *chart)
 {
     struct print_text last = {""}, next = {""};
     if (chart->row_count)
@@ -257,7 +261,7 @@ static void tell_not_due(struct checkup *checkup, const struct chart *chart)
     report_command(&checkup->report, "katydid show %s", chart->name);
 }
 
-static void tell_sum(struct checkup *checkup, const struct chart *chart)
+static void add_summary(struct checkup *checkup, const struct chart *chart)
 {
     size_t count = 0, due_count = 0;
     for (const struct control_run *row = chart->rows; row < chart->rows + chart->row_count; row++) {
@@ -266,51 +270,51 @@ static void tell_sum(struct checkup *checkup, const struct chart *chart)
         count += counts && row->status == LEDGER_OK && chart_late_ms(row, checkup->now_ms) < CHART_LATE_MS;
     }
     if (count)
-        report_well(&checkup->report, "%s ok and on time", print_count(count, "run").text);
-    if (!due_count && (urgency_of(chart) == HAD_TROUBLE || urgency_of(chart) == WELL))
-        tell_not_due(checkup, chart);
+        report_ok(&checkup->report, "%s ok and on time", print_count(count, "run").text);
+    if (!due_count && (urgency_of(chart) == HAD_PROBLEM || urgency_of(chart) == HEALTHY))
+        add_not_due(checkup, chart);
 }
 
-static int look_into_one(struct ward *ward)
+static int examine_one(struct survey *survey)
 {
-    struct chart *chart = find(ward, ward->checkup->job);
+    struct chart *chart = find(survey, survey->checkup->job);
     struct job_view view = {0};
     if (chart) {
-        (void)look_into(ward, chart);
-        tell_sum(ward->checkup, chart);
+        (void)examine_job(survey, chart);
+        add_summary(survey->checkup, chart);
         return COMMAND_DONE;
     }
-    // The agent says best what is wrong with the name.
-    int status = job_view_open(&ward->checkup->client, &ward->trust, ward->checkup->job, &view);
+    // The job is not in the list. Request it by name, so that the agent supplies the error message.
+    int status = job_view_open(&survey->checkup->client, &survey->trust, survey->checkup->job, &view);
     job_view_close(&view);
     return status == COMMAND_DONE ? print_failure("the job was added a moment ago; try again") : status;
 }
 
-static int look_into_all(struct ward *ward)
+static int examine_all(struct survey *survey)
 {
-    if (ward->count)
-        qsort(ward->charts, ward->count, sizeof *ward->charts, compare_charts);
-    find_blockers(ward);
-    screen_queues(ward);
-    if (ward->checkup->job)
-        return look_into_one(ward);
-    if (ward->count)
-        look_into_fleet(ward);
+    if (survey->count)
+        qsort(survey->charts, survey->count, sizeof *survey->charts, compare_charts);
+    find_blockers(survey);
+    screen_queues(survey);
+    if (survey->checkup->job)
+        return examine_one(survey);
+    if (survey->count)
+        examine_fleet(survey);
     return COMMAND_DONE;
 }
 
 int job_check_all(struct checkup *checkup, const struct command_line *line)
 {
-    struct ward ward = {.checkup = checkup};
-    int status = trust_open(line, &checkup->client, &ward.trust);
+    struct survey survey = {.checkup = checkup};
+    int status = trust_open(line, &checkup->client, &survey.trust);
     if (status == COMMAND_DONE)
-        status = job_view_each(&checkup->client, &ward.trust, admit, &ward);
+        status = job_view_each(&checkup->client, &survey.trust, add_job, &survey);
     if (status == COMMAND_DONE)
-        status = look_into_all(&ward);
-    while (ward.count)
-        chart_deinit(&ward.charts[--ward.count]);
-    free(ward.charts);
-    queues_deinit(&ward.queues);
-    trust_close(&ward.trust);
+        status = examine_all(&survey);
+    while (survey.count)
+        chart_deinit(&survey.charts[--survey.count]);
+    free(survey.charts);
+    queues_deinit(&survey.queues);
+    trust_close(&survey.trust);
     return status;
 }

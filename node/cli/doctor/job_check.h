@@ -1,8 +1,8 @@
-// job_check.h - which jobs `doctor` looks into, and in which order.
+// job_check.h - selects the jobs that `doctor` examines and runs the per-job checks.
 //
-// Four questions screen the fleet, however large: its jobs, its queues, its newest runs, and its newest runs
-// that did not end well. Then at most JOB_CHECK_COUNT_MAX jobs are looked into, with a few questions each,
-// first those that need a person. The others are counted.
+// Four queries screen a fleet of any size: jobs, queues, newest runs and newest unsuccessful runs. Then at
+// most JOB_CHECK_COUNT_MAX jobs are examined with a few queries each, starting with those that need
+// attention. The remaining jobs are only counted.
 #ifndef NODE_CLI_DOCTOR_JOB_CHECK_H
 #define NODE_CLI_DOCTOR_JOB_CHECK_H
 
@@ -10,7 +10,7 @@
 
 enum { JOB_CHECK_COUNT_MAX = 10 };
 
-// Of the checkup's job, or of all. A command_status, said on stderr.
+// Checks checkup->job, or all jobs if that is NULL. Returns a command_status and prints errors to stderr.
 int job_check_all(struct checkup *checkup, const struct command_line *line) WARN_UNUSED;
 
 #endif

@@ -6,9 +6,9 @@
 #include "node/cli/output/turn.h"
 
 enum {
-    STORY_AROUND_MS = 100 * 1000, // `why` tells at least so much around the instant it is asked for
-    NOTICED_MS = 60 * 1000,       // a death, at the latest
-    SLACK_MS = 1000,              // between what made way for a run and its start
+    EVENT_WINDOW_MS = 100 * 1000, // a `why` query covers at least this much around the requested time
+    DETECTION_MS = 60 * 1000,     // maximum time to detect a dead node
+    SLACK_MS = 1000,              // allowed gap between the event that unblocked a run and its start
 };
 
 // The event-log entries that explain a late start, root causes first.
@@ -16,7 +16,7 @@ static const struct {
     enum reason_code code;
     bool is_of_its_node; // counts only if the node that ran the job wrote the entry
     const char *before,
-        *after; // around the name of the node that wrote it; NULL: the condition follows `before`
+        *after; // text around the writing node's name; if `after` is NULL, the condition follows `before`
 } CAUSES[] = {
     {REASON_LOG_CONDITION_WAIT, false, "it waited for a condition: ", NULL},
     {REASON_LOG_CLOCK_SET_FORWARD, true, "the clock of ", " was set forward"},
@@ -32,11 +32,11 @@ static const struct {
 };
 
 struct cause {
-    size_t rank; // in CAUSES; their count: none was found
+    size_t rank; // index in CAUSES, or COUNT_OF(CAUSES) if no cause was found
     struct print_text text;
 };
 
-static void weigh_line(const struct control_run *row, const struct control_story *line, struct cause *best)
+static void rank_entry(const struct control_run *row, const struct control_story *line, struct cause *best)
 {
     for (size_t i = 0; i < best->rank; i++) {
         if (reason_code(line->what) != CAUSES[i].code ||
@@ -49,38 +49,38 @@ static void weigh_line(const struct control_run *row, const struct control_story
     }
 }
 
-static void read_story(struct checkup *checkup, const struct control_run *row, int64_t at_ms,
-                       struct cause *best)
+static void scan_event_log(struct checkup *checkup, const struct control_run *row, int64_t at_ms,
+                           struct cause *best)
 {
     const int64_t start_ms = row->started_ms ? row->started_ms : checkup->now_ms;
     struct control_reply reply;
     checkup_send(checkup, &(struct control_request){.kind = CONTROL_WHY, .job = row->job, .at_ms = at_ms});
     while (checkup_next(checkup, CONTROL_REPLY_STORY, &reply))
         if (reply.is.story.at_ms >= row->due_ms && reply.is.story.at_ms <= start_ms + SLACK_MS)
-            weigh_line(row, &reply.is.story, best);
+            rank_entry(row, &reply.is.story, best);
 }
 
-static bool follows_its_own_run(const struct chart *chart, const struct control_run *row)
+static bool waited_for_previous(const struct chart *chart, const struct control_run *row)
 {
     for (const struct control_run *before = chart->rows; before < chart->rows + chart->row_count; before++) {
-        bool goes_on = before->status == LEDGER_OPEN && !row->started_ms;
+        bool is_running = before->status == LEDGER_OPEN && !row->started_ms;
         if (before != row && before->started_ms && before->due_ms <= row->due_ms &&
-            (goes_on || (before->ended_ms > row->due_ms && before->ended_ms <= row->started_ms &&
-                         row->started_ms - before->ended_ms <= SLACK_MS)))
+            (is_running || (before->ended_ms > row->due_ms && before->ended_ms <= row->started_ms &&
+                            row->started_ms - before->ended_ms <= SLACK_MS)))
             return true;
     }
     return false;
 }
 
-// A node that is left alone writes no line about it. NULL: none went at that time, or the run was claimed in
-// time.
-static const char *find_gone(const struct checkup *checkup, const struct control_run *row)
+// Returns the name of a node that went offline around the due time, or NULL if there is none or the run was
+// claimed on time. This covers the last remaining node, which logs no takeover.
+static const char *find_dead_node(const struct checkup *checkup, const struct control_run *row)
 {
     for (size_t i = 0; row->claimed_ms > row->due_ms && i < checkup->member_count; i++) {
         const struct control_member *member = &checkup->members[i];
         const int64_t heard_ms = checkup->now_ms - (int64_t)member->silent_ms;
         if (member->state == CONTROL_DEAD && heard_ms <= row->claimed_ms &&
-            heard_ms > row->due_ms - NOTICED_MS)
+            heard_ms > row->due_ms - DETECTION_MS)
             return member->name;
     }
     return NULL;
@@ -90,24 +90,24 @@ static struct print_text find_cause(struct checkup *checkup, const struct chart 
                                     const struct control_run *row)
 {
     struct cause best = {.rank = COUNT_OF(CAUSES)};
-    if (follows_its_own_run(chart, row))
+    if (waited_for_previous(chart, row))
         return print_format("it waited for its previous run to finish");
-    read_story(checkup, row, row->due_ms, &best);
-    if (row->started_ms > row->due_ms + STORY_AROUND_MS)
-        read_story(checkup, row, row->started_ms, &best);
+    scan_event_log(checkup, row, row->due_ms, &best);
+    if (row->started_ms > row->due_ms + EVENT_WINDOW_MS)
+        scan_event_log(checkup, row, row->started_ms, &best);
     if (best.rank < COUNT_OF(CAUSES))
         return best.text;
-    const char *gone = find_gone(checkup, row);
-    if (gone)
-        return print_format("%s had just gone offline, and %s had to take over", gone, row->node);
+    const char *dead = find_dead_node(checkup, row);
+    if (dead)
+        return print_format("%s had just gone offline, and %s had to take over", dead, row->node);
     if (row->attempt > 1)
         return print_format("this was attempt %u; the earlier attempts failed", row->attempt);
     return print_format("no cause was recorded; the machine may have been overloaded");
 }
 
 // Reports a run that was late because it was queued. The last clauses of its reason say what it waited for.
-static void tell_queued(struct checkup *checkup, const struct chart *chart, const struct control_run *row,
-                        const char *head)
+static void add_queued(struct checkup *checkup, const struct chart *chart, const struct control_run *row,
+                       const char *head)
 {
     const struct report_finding finding = {.kind = "late", .job = chart->job};
     const char *for_group = reason_find(row->reason, REASON_WAITED_FOR_GROUP);
@@ -122,8 +122,8 @@ static void tell_queued(struct checkup *checkup, const struct chart *chart, cons
                    (long long)((checkup->now_ms - row->due_ms) / 60000 + 1));
 }
 
-static void tell_late(struct checkup *checkup, const struct chart *chart, const struct control_run *row,
-                      size_t count)
+static void add_late(struct checkup *checkup, const struct chart *chart, const struct control_run *row,
+                     size_t count)
 {
     const int64_t late_ms = chart_late_ms(row, checkup->now_ms);
     const struct print_text span = print_duration((late_ms + 500) / 1000 * 1000),
@@ -134,7 +134,7 @@ static void tell_late(struct checkup *checkup, const struct chart *chart, const 
             ? print_new("%s was late %zu times, by up to %s (at %s)", chart->name, count, span.text, due.text)
             : print_new("%s was %s late at %s", chart->name, span.text, due.text);
     if ((int64_t)row->usage.waited_ms * 2 >= late_ms) {
-        tell_queued(checkup, chart, row, head);
+        add_queued(checkup, chart, row, head);
     } else {
         const struct print_text cause = find_cause(checkup, chart, row);
         report_add(&checkup->report, &(struct report_finding){.kind = "late", .job = chart->job}, "%s: %s",
@@ -143,8 +143,9 @@ static void tell_late(struct checkup *checkup, const struct chart *chart, const 
     }
 }
 
-// Behind a cut it may well have started in time.
-static void tell_unheard(struct checkup *checkup, const struct chart *chart, const struct control_run *row)
+// Reports a run whose node went offline before it reported a start. Behind a network partition, the run may
+// still have started on time.
+static void add_unconfirmed(struct checkup *checkup, const struct chart *chart, const struct control_run *row)
 {
     report_add(&checkup->report, &(struct report_finding){.kind = "late", .job = chart->job},
                "%s may not have started at %s: it was assigned to %s, which has been offline since",
@@ -152,18 +153,18 @@ static void tell_unheard(struct checkup *checkup, const struct chart *chart, con
     chart_advise_why(chart, checkup, row);
 }
 
-static void tell_waiting(struct checkup *checkup, const struct chart *chart)
+static void add_waiting(struct checkup *checkup, const struct chart *chart)
 {
-    const struct control_turn *turn = chart->turn;
+    const struct control_queue_entry *turn = chart->turn;
     const struct report_finding finding = {
-        .kind = "late", .job = chart->job, .needs_person = turn->waited_ms >= PROBLEMS_WAIT_MS};
+        .kind = "late", .job = chart->job, .needs_action = turn->waited_ms >= PROBLEMS_WAIT_MS};
     report_add(&checkup->report, &finding, "%s is late on %s%s: %s", chart->name, turn->node,
                turn->group[0] ? "" : ", which is at capacity", turn_sentence(turn, checkup->now_ms).text);
     report_command(&checkup->report, "katydid queue");
 }
 
-// Only who asks about the job is told: it is no trouble.
-static void tell_jitter(struct checkup *checkup, const struct chart *chart)
+// Mentions the job's jitter. This is not a problem, so only `doctor JOB` shows it.
+static void add_jitter(struct checkup *checkup, const struct chart *chart)
 {
     if (!checkup->job || !chart->row_count || !chart->rows[0].jitter_ms)
         return;
@@ -175,25 +176,25 @@ static void tell_jitter(struct checkup *checkup, const struct chart *chart)
 
 void late_check_job(struct checkup *checkup, const struct chart *chart)
 {
-    const struct control_run *worst = NULL, *unheard = NULL;
+    const struct control_run *worst = NULL, *unconfirmed = NULL;
     size_t count = 0;
     for (const struct control_run *row = chart->rows; row < chart->rows + chart->row_count; row++) {
         const int64_t late_ms = chart_late_ms(row, checkup->now_ms);
         if (late_ms < CHART_LATE_MS || row->due_ms < checkup->since_ms ||
             (chart->turn && row->status == LEDGER_OPEN))
             continue;
-        if (!row->started_ms && row->node[0] && checkup_is_away(checkup, row->node)) {
-            unheard = row;
+        if (!row->started_ms && row->node[0] && checkup_is_offline(checkup, row->node)) {
+            unconfirmed = row;
             continue;
         }
         count++;
         worst = !worst || late_ms > chart_late_ms(worst, checkup->now_ms) ? row : worst;
     }
     if (chart->turn)
-        tell_waiting(checkup, chart);
-    if (unheard)
-        tell_unheard(checkup, chart, unheard);
+        add_waiting(checkup, chart);
+    if (unconfirmed)
+        add_unconfirmed(checkup, chart, unconfirmed);
     if (worst)
-        tell_late(checkup, chart, worst, count);
-    tell_jitter(checkup, chart);
+        add_late(checkup, chart, worst, count);
+    add_jitter(checkup, chart);
 }

@@ -1,4 +1,4 @@
-// late_check.h - was a job late, and by what?
+// late_check.h - the `doctor` check for late starts and their causes.
 //
 // Explains the job's most delayed start by the time its run spent queued, or else by the event-log entries
 // between its due time and its start.

@@ -6,12 +6,12 @@
 
 enum {
     MEBIBYTE = 1024 * 1024,
-    READ_BYTES_MAX = 8 * MEBIBYTE, // of more the limit alone tells
-    LIMIT_MEBIBYTES_MAX = 256,     // that a job may ask for
-    COPIED_MS = 10000,             // after its end a run is with all its keepers
+    READ_BYTES_MAX = 8 * MEBIBYTE, // larger logs are only compared with the output limit
+    LIMIT_MEBIBYTES_MAX = 256,     // the largest output limit that a job may set
+    REPLICATED_MS = 10000,         // time after which a finished run should be on all replicas
 };
 
-static const struct control_run *choose(const struct checkup *checkup, const struct chart *chart)
+static const struct control_run *choose_run(const struct checkup *checkup, const struct chart *chart)
 {
     const struct control_run *newest = NULL;
     for (const struct control_run *row = chart->rows; row < chart->rows + chart->row_count; row++) {
@@ -24,27 +24,27 @@ static const struct control_run *choose(const struct checkup *checkup, const str
     return newest;
 }
 
-struct reading {
+struct log_size {
     uint64_t kept_bytes;
-    char unreachable[NAME_ROOM]; // who could not be asked: the run's node, else any; "": nobody
+    char unreachable[NAME_ROOM]; // an unreachable node, preferably the run's own, or "" if none
 };
 
-static struct reading read_log(struct checkup *checkup, const struct control_run *row)
+static struct log_size read_log(struct checkup *checkup, const struct control_run *row)
 {
     const struct print_text id = print_hex(&row->run, sizeof row->run);
     const struct control_reply *end = &checkup->client.end;
-    struct reading reading = {0};
+    struct log_size log_size = {0};
     struct control_reply reply;
     checkup_send(checkup, &(struct control_request){.kind = CONTROL_LOGS, .run = id.text});
     while (checkup_next(checkup, CONTROL_REPLY_LOG, &reply))
-        reading.kept_bytes += reply.is.log.stream ? reply.is.log.data.size : 0;
+        log_size.kept_bytes += reply.is.log.stream ? reply.is.log.data.size : 0;
     for (size_t i = 0; i < end->unreachable_count; i++)
         if (i == 0 || strcmp(end->unreachable[i], row->node) == 0)
-            snprintf(reading.unreachable, sizeof reading.unreachable, "%s", end->unreachable[i]);
-    return reading;
+            snprintf(log_size.unreachable, sizeof log_size.unreachable, "%s", end->unreachable[i]);
+    return log_size;
 }
 
-static void tell_limit(struct checkup *checkup, const struct chart *chart, const struct control_run *row)
+static void add_truncated(struct checkup *checkup, const struct chart *chart, const struct control_run *row)
 {
     uint64_t mebibytes = 1;
     while (mebibytes * MEBIBYTE < row->output_bytes && mebibytes < LIMIT_MEBIBYTES_MAX)
@@ -58,8 +58,8 @@ static void tell_limit(struct checkup *checkup, const struct chart *chart, const
                    (unsigned long long)mebibytes);
 }
 
-static void tell_gap(struct checkup *checkup, const struct chart *chart, const struct control_run *row,
-                     const char *why)
+static void add_gap(struct checkup *checkup, const struct chart *chart, const struct control_run *row,
+                    const char *why)
 {
     report_add(&checkup->report, &(struct report_finding){.kind = "log", .job = chart->job},
                "the log of %s at %s %s", chart->name, checkup_time(checkup, row->due_ms).text, why);
@@ -68,29 +68,29 @@ static void tell_gap(struct checkup *checkup, const struct chart *chart, const s
 
 static void check_bytes(struct checkup *checkup, const struct chart *chart, const struct control_run *row)
 {
-    const struct reading reading = read_log(checkup, row);
-    const struct print_text has =
-        print_format("has %s of %s", print_size(reading.kept_bytes).text, print_size(row->output_bytes).text);
-    if (reading.kept_bytes >= row->output_bytes || checkup->is_mute)
+    const struct log_size log_size = read_log(checkup, row);
+    const struct print_text has = print_format("has %s of %s", print_size(log_size.kept_bytes).text,
+                                               print_size(row->output_bytes).text);
+    if (log_size.kept_bytes >= row->output_bytes || checkup->timed_out)
         return;
     AUTO_FREE char *why =
-        reading.unreachable[0]
-            ? print_new("%s: the rest may be on %s, which is unreachable", has.text, reading.unreachable)
-        : !reading.kept_bytes ? print_new("was deleted to free space for newer output")
+        log_size.unreachable[0]
+            ? print_new("%s: the rest may be on %s, which is unreachable", has.text, log_size.unreachable)
+        : !log_size.kept_bytes ? print_new("was deleted to free space for newer output")
         : row->started_ms < chart->changed_ms
             ? print_new("%s: the output limit was lower then, or part of it was deleted to free space",
                         has.text)
             : print_new(
                   "%s: part of it was deleted to free space, or the agent on %s restarted during the run",
                   has.text, row->node);
-    tell_gap(checkup, chart, row, why);
+    add_gap(checkup, chart, row, why);
 }
 
-// Where the fleet is one machine, people know it.
+// Warns if only one node stores the run. Skipped in a single-node fleet, where this is obvious.
 static void check_copies(struct checkup *checkup, const struct chart *chart, const struct control_run *row)
 {
     if (!checkup->job || row->copies != 1 || checkup->member_count < 2 ||
-        checkup->now_ms - row->ended_ms < COPIED_MS)
+        checkup->now_ms - row->ended_ms < REPLICATED_MS)
         return;
     report_add(
         &checkup->report, &(struct report_finding){.kind = "log", .job = chart->job},
@@ -99,31 +99,31 @@ static void check_copies(struct checkup *checkup, const struct chart *chart, con
     report_command(&checkup->report, "katydid owner %s", chart->name);
 }
 
-// Only who asks about the job is told: it is no trouble.
-static void tell_running(struct checkup *checkup, const struct chart *chart)
+// Mentions that the log is incomplete because the run is still in progress. Only `doctor JOB` shows this.
+static void add_running(struct checkup *checkup, const struct chart *chart)
 {
     const struct control_run *row = chart->rows;
     if (checkup->job && chart->row_count && row->status == LEDGER_OPEN && row->started_ms && !row->part_count)
-        tell_gap(checkup, chart, row,
-                 print_format("is not complete yet: the job has been running for %s on %s",
-                              print_duration(MAX_OF(checkup->now_ms - row->started_ms, 0)).text, row->node)
-                     .text);
+        add_gap(checkup, chart, row,
+                print_format("is not complete yet: the job has been running for %s on %s",
+                             print_duration(MAX_OF(checkup->now_ms - row->started_ms, 0)).text, row->node)
+                    .text);
 }
 
 void log_check_job(struct checkup *checkup, const struct chart *chart)
 {
-    const struct control_run *row = choose(checkup, chart);
-    tell_running(checkup, chart);
+    const struct control_run *row = choose_run(checkup, chart);
+    add_running(checkup, chart);
     if (!row)
         return;
     if (row->status == LEDGER_LOST)
-        tell_gap(checkup, chart, row,
-                 print_format("may be incomplete: %s went down during the run", row->node).text);
+        add_gap(checkup, chart, row,
+                print_format("may be incomplete: %s went down during the run", row->node).text);
     else if (row->output_bytes > chart->output_limit_bytes && row->started_ms >= chart->changed_ms)
-        tell_limit(checkup, chart, row);
+        add_truncated(checkup, chart, row);
     else if (row->output_bytes <= READ_BYTES_MAX && checkup_has_time(checkup))
         check_bytes(checkup, chart, row);
     else
-        report_unseen(&checkup->report, "whether the log of %s is complete", chart->name);
+        report_skipped(&checkup->report, "whether the log of %s is complete", chart->name);
     check_copies(checkup, chart, row);
 }

@@ -1,7 +1,7 @@
-// log_check.h - is the log of a job incomplete, and where is the rest?
+// log_check.h - the `doctor` check for incomplete job logs.
 //
-// One log is read and counted against what its run is known to have written: that of the newest run that
-// was lost or wrote too much, else that of the newest that wrote anything.
+// Reads one log and compares its size with the number of bytes that the run wrote. It picks the newest run
+// that was lost or exceeded the output limit, or else the newest run with any output.
 #ifndef NODE_CLI_DOCTOR_LOG_CHECK_H
 #define NODE_CLI_DOCTOR_LOG_CHECK_H
 

@@ -7,9 +7,9 @@
 #include "node/cli/agent/call.h"
 #include "node/cli/doctor/host_check.h"
 
-enum { CLOCK_APART_MS = 2000 }; // from the middle of all
+enum { CLOCK_APART_MS = 2000 }; // largest tolerated offset from the median clock
 
-static bool is_here(const struct control_member *member)
+static bool is_online(const struct control_member *member)
 {
     return member->state == CONTROL_ALIVE || member->state == CONTROL_SUSPECT;
 }
@@ -19,8 +19,9 @@ static const char *place_of(const struct control_member *member)
     return member->self ? NULL : member->name;
 }
 
-// Of `count` nodes the first were named.
-static void tell_rest(struct checkup *checkup, struct report_finding finding, size_t count, const char *what)
+// Adds an "and N more" finding if only the first CHECKUP_NAMED_MAX of `count` nodes were named.
+static void add_remainder(struct checkup *checkup, struct report_finding finding, size_t count,
+                          const char *what)
 {
     if (count <= CHECKUP_NAMED_MAX)
         return;
@@ -31,26 +32,26 @@ static void tell_rest(struct checkup *checkup, struct report_finding finding, si
 
 // ---- ports ----
 
-struct way { // to another node
+struct probe { // a TCP reachability test of another node
     const struct control_member *member;
     struct call_try tcp;
 };
 
-static void tell_dead(struct checkup *checkup, const struct way *way)
+static void add_dead(struct checkup *checkup, const struct probe *probe)
 {
-    const struct control_member *member = way->member;
+    const struct control_member *member = probe->member;
     const struct print_text span = print_duration((int64_t)member->silent_ms / 1000 * 1000);
-    struct report_finding finding = {.kind = "node", .needs_person = true, .on = member->name};
+    struct report_finding finding = {.kind = "node", .needs_action = true, .on = member->name};
     struct report *report = &checkup->report;
     char ip[ADDRESS_TEXT_ROOM];
-    if (!way->tcp.to.ip_size) {
+    if (!probe->tcp.to.ip_size) {
         report_add(report, &finding, "%s has been offline for %s, and its address is unknown", member->name,
                    span.text);
-    } else if (way->tcp.outcome == -ECONNREFUSED) {
+    } else if (probe->tcp.outcome == -ECONNREFUSED) {
         report_add(report, &finding,
                    "%s has been offline for %s: the machine is up, but no agent is listening at %s",
                    member->name, span.text, member->address);
-    } else if (way->tcp.outcome == 0) {
+    } else if (probe->tcp.outcome == 0) {
         report_add(report, &finding,
                    "%s has been offline for %s, but %s accepts TCP connections: its agent is hung, or a "
                    "firewall drops UDP",
@@ -61,7 +62,7 @@ static void tell_dead(struct checkup *checkup, const struct way *way)
                    "%s has been offline for %s, and %s answers neither UDP nor TCP: the machine is down, "
                    "disconnected or behind a firewall",
                    member->name, span.text, member->address);
-        address_print(&way->tcp.to, ip);
+        address_print(&probe->tcp.to, ip);
         *strrchr(ip, ':') = '\0';
         report_command(report, "ping -c 3 %.*s", (int)strcspn(ip + (ip[0] == '['), "]"), ip + (ip[0] == '['));
         return;
@@ -69,21 +70,21 @@ static void tell_dead(struct checkup *checkup, const struct way *way)
     report_command(report, "katydid doctor");
 }
 
-static const struct report_finding PORT = {.kind = "port", .needs_person = true};
+static const struct report_finding PORT = {.kind = "port", .needs_action = true};
 
-// False: both get through, as far as is known.
-static bool is_half_shut(const struct way *way)
+// Returns true if a live node is known to be reachable over only one of UDP and TCP.
+static bool is_half_open(const struct probe *probe)
 {
-    return way->member->state == CONTROL_ALIVE && way->tcp.to.ip_size &&
-           (way->tcp.outcome || way->member->only_streams);
+    return probe->member->state == CONTROL_ALIVE && probe->tcp.to.ip_size &&
+           (probe->tcp.outcome || probe->member->is_tcp_only);
 }
 
-static void tell_half_shut(struct checkup *checkup, const struct way *way)
+static void add_half_open(struct checkup *checkup, const struct probe *probe)
 {
-    const struct control_member *member = way->member;
+    const struct control_member *member = probe->member;
     struct report_finding finding = PORT;
     finding.on = member->name;
-    if (way->tcp.outcome == 0)
+    if (probe->tcp.outcome == 0)
         report_add(&checkup->report, &finding,
                    "%s is reachable over TCP but not UDP: allow UDP to %s in every firewall on the path",
                    member->name, member->address);
@@ -91,42 +92,42 @@ static void tell_half_shut(struct checkup *checkup, const struct way *way)
         report_add(&checkup->report, &finding,
                    "%s is alive but not reachable over TCP (%s): unless it just went down, allow TCP to %s "
                    "in every firewall on the path",
-                   member->name, way->tcp.outcome == -ECONNREFUSED ? "refused" : "no answer",
+                   member->name, probe->tcp.outcome == -ECONNREFUSED ? "refused" : "no answer",
                    member->address);
     report_command(&checkup->report, "nft list ruleset");
 }
 
-static void tell_ways(struct checkup *checkup, const struct way *ways, size_t count)
+static void add_port_findings(struct checkup *checkup, const struct probe *probes, size_t count)
 {
-    size_t dead = 0, shut = 0, open = 0;
-    for (const struct way *way = ways; way < ways + count; way++) {
-        if (way->member->state == CONTROL_DEAD && dead++ < CHECKUP_NAMED_MAX)
-            tell_dead(checkup, way);
-        if (is_half_shut(way) && shut++ < CHECKUP_NAMED_MAX)
-            tell_half_shut(checkup, way);
-        open += way->member->state == CONTROL_ALIVE && way->tcp.to.ip_size && !is_half_shut(way);
+    size_t dead = 0, blocked = 0, open = 0;
+    for (const struct probe *probe = probes; probe < probes + count; probe++) {
+        if (probe->member->state == CONTROL_DEAD && dead++ < CHECKUP_NAMED_MAX)
+            add_dead(checkup, probe);
+        if (is_half_open(probe) && blocked++ < CHECKUP_NAMED_MAX)
+            add_half_open(checkup, probe);
+        open += probe->member->state == CONTROL_ALIVE && probe->tcp.to.ip_size && !is_half_open(probe);
     }
-    tell_rest(checkup, (struct report_finding){.kind = "node", .needs_person = true}, dead,
-              "nodes are offline");
-    tell_rest(checkup, PORT, shut, "nodes are reachable over only one of UDP and TCP");
+    add_remainder(checkup, (struct report_finding){.kind = "node", .needs_action = true}, dead,
+                  "nodes are offline");
+    add_remainder(checkup, PORT, blocked, "nodes are reachable over only one of UDP and TCP");
     if (open)
-        report_well(&checkup->report, "UDP and TCP from here to %s", print_count(open, "node").text);
-    if (dead + shut + open + 1 < checkup->member_count)
-        report_unseen(&checkup->report, "ports of %s",
-                      print_count(checkup->member_count - 1 - dead - shut - open, "node").text);
+        report_ok(&checkup->report, "UDP and TCP from here to %s", print_count(open, "node").text);
+    if (dead + blocked + open + 1 < checkup->member_count)
+        report_skipped(&checkup->report, "ports of %s",
+                       print_count(checkup->member_count - 1 - dead - blocked - open, "node").text);
 }
 
-// Those in this state, while there is room.
-static size_t add_ways(const struct checkup *checkup, enum control_state state, struct way *ways,
-                       size_t count)
+// Appends a probe for each other node in the given state, up to CALL_TRY_COUNT_MAX. Returns the new count.
+static size_t add_probes(const struct checkup *checkup, enum control_state state, struct probe *probes,
+                         size_t count)
 {
     for (size_t i = 0; i < checkup->member_count && count < CALL_TRY_COUNT_MAX; i++) {
         const struct control_member *member = &checkup->members[i];
         if (member->self || member->state != state)
             continue;
-        ways[count] = (struct way){.member = member};
-        if (!address_parse(member->address, 0, &ways[count].tcp.to))
-            ways[count].tcp.to = (struct address){0};
+        probes[count] = (struct probe){.member = member};
+        if (!address_parse(member->address, 0, &probes[count].tcp.to))
+            probes[count].tcp.to = (struct address){0};
         count++;
     }
     return count;
@@ -134,23 +135,24 @@ static size_t add_ways(const struct checkup *checkup, enum control_state state, 
 
 static void check_ports(struct checkup *checkup)
 {
-    struct way *ways = base_alloc(CALL_TRY_COUNT_MAX, sizeof *ways);
+    struct probe *probes = base_alloc(CALL_TRY_COUNT_MAX, sizeof *probes);
     struct call_try *tries = base_alloc(CALL_TRY_COUNT_MAX, sizeof *tries);
-    size_t count = add_ways(checkup, CONTROL_ALIVE, ways, add_ways(checkup, CONTROL_DEAD, ways, 0)),
+    size_t count = add_probes(checkup, CONTROL_ALIVE, probes, add_probes(checkup, CONTROL_DEAD, probes, 0)),
            tried = 0;
     for (size_t i = 0; i < count; i++)
-        if (ways[i].tcp.to.ip_size)
-            tries[tried++] = ways[i].tcp;
+        if (probes[i].tcp.to.ip_size)
+            tries[tried++] = probes[i].tcp;
     call_try_all(tries, tried);
     for (size_t i = count; i-- > 0;)
-        if (ways[i].tcp.to.ip_size)
-            ways[i].tcp = tries[--tried];
-    tell_ways(checkup, ways, count);
+        if (probes[i].tcp.to.ip_size)
+            probes[i].tcp = tries[--tried];
+    add_port_findings(checkup, probes, count);
     free(tries);
-    free(ways);
+    free(probes);
 }
 
-// It has joined, or this agent has only just started.
+// Reports nodes that this agent has not heard from yet, for example because they have just joined or the
+// agent has just started.
 static void check_unheard(struct checkup *checkup)
 {
     struct report_finding finding = {.kind = "node"};
@@ -163,14 +165,14 @@ static void check_unheard(struct checkup *checkup)
                    "%s has not been seen yet: its agent is not running, or a firewall blocks it", finding.on);
         report_command(&checkup->report, "katydid doctor");
     }
-    tell_rest(checkup, finding, count, "nodes have not been seen yet");
+    add_remainder(checkup, finding, count, "nodes have not been seen yet");
 }
 
 // ---- clocks ----
 
 static bool has_clock(const struct control_member *member)
 {
-    return member->self || (is_here(member) && member->clock_known);
+    return member->self || (is_online(member) && member->clock_known);
 }
 
 static int64_t offset_ms(const struct control_member *member)
@@ -186,7 +188,7 @@ static int compare_offset(const void *left, const void *right)
 
 struct clocks {
     size_t count;
-    int64_t middle_ms; // of two in the middle the one nearer to this machine's
+    int64_t median_ms; // median offset; of two middle values, the one closer to our clock
     int64_t spread_ms;
 };
 
@@ -206,10 +208,10 @@ static struct clocks compare_clocks(const struct checkup *checkup)
     return clocks;
 }
 
-static const struct report_finding CLOCK = {.kind = "clock", .needs_person = true};
+static const struct report_finding CLOCK = {.kind = "clock", .needs_action = true};
 
-static void tell_clock(struct checkup *checkup, const struct control_member *member, int64_t apart_ms,
-                       const char *from)
+static void add_clock(struct checkup *checkup, const struct control_member *member, int64_t apart_ms,
+                      const char *from)
 {
     const char *so = !member->clock_trusted ? "it starts no scheduled runs"
                      : apart_ms < 0         ? "its jobs start late"
@@ -226,27 +228,28 @@ static void tell_clock(struct checkup *checkup, const struct control_member *mem
     report_command(&checkup->report, "katydid clock");
 }
 
-// Where this node does not trust its own, `status` has told why.
+// Reports nodes whose clock is untrusted or far from the median. If this node distrusts its own clock, the
+// `status` findings already cover that.
 static void check_clocks(struct checkup *checkup)
 {
     const struct clocks clocks = compare_clocks(checkup);
     size_t wrong = 0;
     for (size_t i = 0; i < checkup->member_count; i++) {
         const struct control_member *member = &checkup->members[i];
-        const int64_t apart_ms = has_clock(member) ? offset_ms(member) - clocks.middle_ms : 0;
-        const bool is_doubted = is_here(member) && member->version[0] && !member->clock_trusted;
-        if ((is_doubted ? !member->self : llabs(apart_ms) >= CLOCK_APART_MS) && wrong++ < CHECKUP_NAMED_MAX)
-            tell_clock(checkup, member, apart_ms, clocks.count > 2 ? "the others" : "this one");
+        const int64_t apart_ms = has_clock(member) ? offset_ms(member) - clocks.median_ms : 0;
+        const bool is_untrusted = is_online(member) && member->version[0] && !member->clock_trusted;
+        if ((is_untrusted ? !member->self : llabs(apart_ms) >= CLOCK_APART_MS) && wrong++ < CHECKUP_NAMED_MAX)
+            add_clock(checkup, member, apart_ms, clocks.count > 2 ? "the others" : "this one");
     }
-    tell_rest(checkup, CLOCK, wrong, "clocks are off");
+    add_remainder(checkup, CLOCK, wrong, "clocks are off");
     if (clocks.count < 2)
-        report_unseen(&checkup->report, "the clock (no other node to compare with)");
+        report_skipped(&checkup->report, "the clock (no other node to compare with)");
     else if (!report_has_kind(&checkup->report, CLOCK.kind))
-        report_well(&checkup->report, "%zu clocks within %s", clocks.count,
-                    print_duration(MAX_OF(clocks.spread_ms, 1)).text);
+        report_ok(&checkup->report, "%zu clocks within %s", clocks.count,
+                  print_duration(MAX_OF(clocks.spread_ms, 1)).text);
 }
 
-// ---- what nodes say of themselves ----
+// ---- state that the nodes report about themselves ----
 
 static void check_versions(struct checkup *checkup)
 {
@@ -257,7 +260,7 @@ static void check_versions(struct checkup *checkup)
         own = checkup->members[i].self ? checkup->members[i].version : own;
     for (const struct control_member *member = checkup->members;
          member < checkup->members + checkup->member_count; member++) {
-        if (is_here(member) && member->version[0] && strcmp(member->version, own) != 0 && !count++)
+        if (is_online(member) && member->version[0] && strcmp(member->version, own) != 0 && !count++)
             other = member;
     }
     const struct report_finding finding = {.kind = "version"};
@@ -274,7 +277,7 @@ static void check_versions(struct checkup *checkup)
                    count > 1 ? print_format(", and other versions on %zu more", count - 1).text : "");
         report_command(&checkup->report, "katydid members");
     } else if (checkup->member_count > 1) {
-        report_well(&checkup->report, "same version on all nodes");
+        report_ok(&checkup->report, "same version on all nodes");
     }
 }
 
@@ -284,7 +287,7 @@ static void check_zones(struct checkup *checkup)
     size_t count = 0;
     for (size_t i = 0; i < checkup->member_count; i++) {
         const struct control_member *member = &checkup->members[i];
-        if (!is_here(member) || !member->lacks_zones || count++ >= CHECKUP_NAMED_MAX)
+        if (!is_online(member) || !member->lacks_zones || count++ >= CHECKUP_NAMED_MAX)
             continue;
         finding.on = place_of(member);
         report_add(&checkup->report, &finding,
@@ -294,12 +297,12 @@ static void check_zones(struct checkup *checkup)
         else
             report_command(&checkup->report, "katydid doctor");
     }
-    tell_rest(checkup, finding, count, "nodes are missing time zone data");
+    add_remainder(checkup, finding, count, "nodes are missing time zone data");
     if (!count && !report_has_kind(&checkup->report, "zone"))
-        report_well(&checkup->report, "time zones");
+        report_ok(&checkup->report, "time zones");
 }
 
-static bool is_unfit(const struct checkup *checkup, const struct control_member *member)
+static bool is_degraded(const struct checkup *checkup, const struct control_member *member)
 {
     for (size_t i = 0; i < checkup->problem_count; i++) {
         const enum reason_code code = reason_code(checkup->problems[i].text);
@@ -311,44 +314,44 @@ static bool is_unfit(const struct checkup *checkup, const struct control_member 
     return false;
 }
 
-// Of this node, and of those that cannot work, `status` has told.
+// Reports other nodes that accept no work. The `status` findings already cover this node and degraded nodes.
 static void check_drained(struct checkup *checkup)
 {
     struct report_finding finding = {.kind = "node"};
     size_t count = 0;
     for (size_t i = 0; i < checkup->member_count; i++) {
         const struct control_member *member = &checkup->members[i];
-        if (member->self || !is_here(member) || !member->version[0] || member->takes_work ||
-            is_unfit(checkup, member) || count++ >= CHECKUP_NAMED_MAX)
+        if (member->self || !is_online(member) || !member->version[0] || member->takes_work ||
+            is_degraded(checkup, member) || count++ >= CHECKUP_NAMED_MAX)
             continue;
         finding.on = member->name;
         report_add(&checkup->report, &finding, "%s accepts no work: it is drained or has just started",
                    member->name);
         report_command(&checkup->report, "katydid doctor");
     }
-    tell_rest(checkup, finding, count, "nodes accept no work");
+    add_remainder(checkup, finding, count, "nodes accept no work");
 }
 
-// Of this node `status` has told, with the reason.
+// Reports other nodes whose network process is not sandboxed. The `status` findings already cover this node.
 static void check_confinement(struct checkup *checkup)
 {
-    struct report_finding finding = {.kind = "confinement", .needs_person = true};
+    struct report_finding finding = {.kind = "confinement", .needs_action = true};
     size_t count = 0, partly = 0;
     for (size_t i = 0; i < checkup->member_count; i++) {
         const struct control_member *member = &checkup->members[i];
-        bool has_told = is_here(member) && member->version[0];
-        partly += has_told && member->confined == MEMBER_CONFINED_PARTLY;
-        if (!has_told || member->self || member->confined != MEMBER_CONFINED_NO ||
+        bool has_reported = is_online(member) && member->version[0];
+        partly += has_reported && member->confined == MEMBER_CONFINED_PARTLY;
+        if (!has_reported || member->self || member->confined != MEMBER_CONFINED_NO ||
             count++ >= CHECKUP_NAMED_MAX)
             continue;
         finding.on = member->name;
         report_add(&checkup->report, &finding, "the network process on %s is not confined", member->name);
         report_command(&checkup->report, "katydid doctor");
     }
-    tell_rest(checkup, finding, count, "nodes are not confined");
+    add_remainder(checkup, finding, count, "nodes are not confined");
     if (!report_has_kind(&checkup->report, finding.kind))
-        report_well(&checkup->report, "confinement%s",
-                    partly ? print_format(" (partial on %s)", print_count(partly, "node").text).text : "");
+        report_ok(&checkup->report, "confinement%s",
+                  partly ? print_format(" (partial on %s)", print_count(partly, "node").text).text : "");
 }
 
 void member_check_all(struct checkup *checkup)

@@ -1,13 +1,13 @@
-// member_check.h - the machines of the fleet as seen from this one: ports, clocks, versions, zones,
+// member_check.h - the `doctor` checks of the fleet's nodes: ports, clocks, versions, time zones and
 // confinement.
 //
-// Whether datagrams arrive the agent knows from its pings; whether connections do is tried here, now. The two
-// together tell a firewall from an agent that has ended, and that from a machine that is off.
+// The agent's pings show whether a node is reachable over UDP, and this module tests TCP directly. The two
+// results together distinguish a firewall, a stopped agent and a machine that is down.
 #ifndef NODE_CLI_DOCTOR_MEMBER_CHECK_H
 #define NODE_CLI_DOCTOR_MEMBER_CHECK_H
 
 #include "node/cli/doctor/checkup.h"
 
-void member_check_all(struct checkup *checkup); // after checkup_ask_members
+void member_check_all(struct checkup *checkup); // Runs all node checks. Call checkup_fetch_members() first.
 
 #endif

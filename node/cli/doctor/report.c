@@ -11,13 +11,13 @@
 #include "proto/text.h"
 
 enum {
-    WIDTH = 80, // in a pipe too: this is what gets pasted into a mail
+    WIDTH = 80, // also in a pipe, because reports get pasted into mail
     TEXT_ROOM = 1024,
 };
 
-struct report_entry { // "": none
+struct report_entry { // a stored finding; absent strings are ""
     const char *kind;
-    bool needs_person;
+    bool needs_action;
     const char *job, *on, *quote, *text, *command;
 };
 
@@ -32,7 +32,7 @@ void report_add(struct report *report, const struct report_finding *finding, con
     FORMAT_TEXT(text, format);
     *APPEND(report->entries, report->count, report->capacity) =
         (struct report_entry){.kind = finding->kind,
-                              .needs_person = finding->needs_person,
+                              .needs_action = finding->needs_action,
                               .job = copy(report, finding->job),
                               .on = copy(report, finding->on),
                               .quote = copy(report, finding->quote),
@@ -68,18 +68,18 @@ static void add_once(struct report *report, struct report_texts *texts, const ch
     *APPEND(texts->items, texts->count, texts->capacity) = copy(report, text);
 }
 
-void report_well(struct report *report, const char *format, ...)
+void report_ok(struct report *report, const char *format, ...)
 {
     char text[TEXT_ROOM];
     FORMAT_TEXT(text, format);
-    add_once(report, &report->well, text);
+    add_once(report, &report->passed, text);
 }
 
-void report_unseen(struct report *report, const char *format, ...)
+void report_skipped(struct report *report, const char *format, ...)
 {
     char text[TEXT_ROOM];
     FORMAT_TEXT(text, format);
-    add_once(report, &report->unseen, text);
+    add_once(report, &report->skipped, text);
 }
 
 bool report_has_kind(const struct report *report, const char *kind)
@@ -94,11 +94,11 @@ size_t report_count_needs(const struct report *report, const char *job)
 {
     size_t count = 0;
     for (size_t i = 0; i < report->count; i++)
-        count += report->entries[i].needs_person && (!job || strcmp(report->entries[i].job, job) == 0);
+        count += report->entries[i].needs_action && (!job || strcmp(report->entries[i].job, job) == 0);
     return count;
 }
 
-// ---- for people ----
+// ---- text output ----
 
 static size_t width(void)
 {
@@ -117,12 +117,13 @@ static void print_quote(const char *quote)
     print_wrapped(quote, 6, 6);
 }
 
-// A command is never broken, and where it is typed is a comment to the shell.
+// Prints one finding. Its command is never wrapped, and the node to run it on is appended as a shell comment,
+// so the line can be pasted.
 static void print_entry(const struct report_entry *entry)
 {
     enum terminal_colour colour =
-        entry->needs_person && terminal_has_colour(stdout) ? TERMINAL_RED : TERMINAL_PLAIN;
-    printf("%s%c%s ", terminal_start(colour), entry->needs_person ? '!' : '-', terminal_reset(colour));
+        entry->needs_action && terminal_has_colour(stdout) ? TERMINAL_RED : TERMINAL_PLAIN;
+    printf("%s%c%s ", terminal_start(colour), entry->needs_action ? '!' : '-', terminal_reset(colour));
     print_wrapped(entry->text, 2, 2);
     if (entry->quote[0])
         print_quote(entry->quote);
@@ -133,7 +134,7 @@ static void print_entries(const struct report *report, bool needs_person)
 {
     size_t shown = 0;
     for (size_t i = 0; i < report->count; i++) {
-        if (report->entries[i].needs_person != needs_person)
+        if (report->entries[i].needs_action != needs_person)
             continue;
         fputs(shown++ ? "" : "\n", stdout);
         print_entry(&report->entries[i]);
@@ -160,11 +161,11 @@ void report_print(const struct report *report, const char *subject, const char *
     print_entries(report, true);
     print_entries(report, false);
     putchar('\n');
-    print_texts("ok: ", &report->well);
-    print_texts("not checked: ", &report->unseen);
+    print_texts("ok: ", &report->passed);
+    print_texts("not checked: ", &report->skipped);
 }
 
-// ---- for scripts ----
+// ---- JSON output ----
 
 static json_t *texts_document(const struct report_texts *texts)
 {
@@ -177,7 +178,7 @@ static json_t *texts_document(const struct report_texts *texts)
 static json_t *entry_document(const struct report_entry *entry)
 {
     return json_pack("{s:s, s:b, s:o, s:o, s:o, s:o, s:o}", "kind", entry->kind, "needs_person",
-                     entry->needs_person, "job", document_text_or_null(name_short_job(entry->job)), "text",
+                     entry->needs_action, "job", document_text_or_null(name_short_job(entry->job)), "text",
                      document_text(entry->text), "last_line", document_text_or_null(entry->quote), "command",
                      document_text(entry->command), "on", document_text_or_null(entry->on));
 }
@@ -189,14 +190,14 @@ void report_print_document(const struct report *report, int64_t since_ms)
         json_array_append_new(findings, entry_document(&report->entries[i]));
     document_print(json_pack("{s:b, s:o, s:o, s:o, s:o}", "needs_person",
                              report_count_needs(report, NULL) > 0, "since", document_time(since_ms),
-                             "findings", findings, "well", texts_document(&report->well), "not_looked_at",
-                             texts_document(&report->unseen)));
+                             "findings", findings, "well", texts_document(&report->passed), "not_looked_at",
+                             texts_document(&report->skipped)));
 }
 
 void report_deinit(struct report *report)
 {
     free(report->entries);
-    free(report->well.items);
-    free(report->unseen.items);
+    free(report->passed.items);
+    free(report->skipped.items);
     arena_deinit(&report->arena);
 }

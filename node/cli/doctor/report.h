@@ -1,7 +1,8 @@
-// report.h - what `doctor` has found, what it found well and what it did not look at; for people and scripts.
+// report.h - the result of `doctor`: findings, passed checks and skipped checks, printed as text or JSON.
 //
-// A finding is a sentence and the next command. Commands are put together here from checked names, never
-// taken from a sentence: another node may have written that, and people paste what they are shown.
+// A finding is one sentence and a suggested command. Commands are built locally from validated names and
+// never copied from a sentence, because another node may have written that sentence and users paste the
+// commands into a shell.
 #ifndef NODE_CLI_DOCTOR_REPORT_H
 #define NODE_CLI_DOCTOR_REPORT_H
 
@@ -9,11 +10,11 @@
 #include "proto/arena.h"
 
 struct report_finding {
-    const char *kind;  // a literal, for scripts: "late", "not_fired", "failed", "log", "clock", ...
-    bool needs_person; // else it is over, or was asked for
-    const char *job;   // "namespace/name"; NULL: it is about a machine
-    const char *on;    // the node where the command is to be typed; NULL: here
-    const char *quote; // the last line of a run; NULL or "": none
+    const char *kind;  // string literal for scripts: "late", "not_fired", "failed", "log", ...
+    bool needs_action; // false if the condition is resolved or intentional
+    const char *job;   // "namespace/name", or NULL if the finding is about a node
+    const char *on;    // node on which to run the suggested command, or NULL for this one
+    const char *quote; // the run's last line of output; NULL or "" if none
 };
 
 struct report_texts {
@@ -24,26 +25,29 @@ struct report_texts {
 struct report_entry;
 
 struct report {
-    const char *directory;        // the --dir that was typed, which commands need too; NULL: none
-    struct arena arena;           // of all texts; it must have no ceiling
+    const char *directory;        // the --dir argument to repeat in suggested commands, or NULL
+    struct arena arena;           // holds all strings; must have no size limit
     struct report_entry *entries; // owned
     size_t count, capacity;
-    struct report_texts well, unseen;
+    struct report_texts passed, skipped;
 };
 
-// Copies all but `kind`. report_command has to follow.
+// Adds a finding and copies all its strings except `kind`. The caller must call report_command() next.
 void report_add(struct report *report, const struct report_finding *finding, const char *format, ...)
     PRINTF_LIKE(3, 4);
-// Of the finding that was added last. Where its sentence ends with this very command, that is cut off.
+// Sets the suggested command of the most recent finding. If the finding's sentence ends with the same
+// command, that ending is removed.
 void report_command(struct report *report, const char *format, ...) PRINTF_LIKE(2, 3);
-// A few words each; the same words count once.
-void report_well(struct report *report, const char *format, ...) PRINTF_LIKE(2, 3);
-void report_unseen(struct report *report, const char *format, ...) PRINTF_LIKE(2, 3);
+// report_ok() records a check that passed, and report_skipped() one that was skipped. Duplicate texts are
+// ignored.
+void report_ok(struct report *report, const char *format, ...) PRINTF_LIKE(2, 3);
+void report_skipped(struct report *report, const char *format, ...) PRINTF_LIKE(2, 3);
 
 bool report_has_kind(const struct report *report, const char *kind);
-size_t report_count_needs(const struct report *report, const char *job); // NULL: all that need a person
+// Counts the findings that need attention for `job`, or for all jobs and nodes if it is NULL.
+size_t report_count_needs(const struct report *report, const char *job);
 
-// `subject`: the fleet or the job that was looked at.
+// Prints the report as text. `subject` names the fleet or job that was examined.
 void report_print(const struct report *report, const char *subject, const char *since);
 void report_print_document(const struct report *report, int64_t since_ms);
 void report_deinit(struct report *report);

@@ -18,9 +18,10 @@ struct time_of_option {
     struct arena *arena;
 };
 
-// What people say ("tomorrow 02:30", "in 1h") as the instant it means, the next one after now_ms. What is no
-// time stays as it is: the schema says why.
-static const char *settle(const struct time_of_option *of, const char *text, int64_t now_ms, int64_t *ret_ms)
+// Converts a relative time ("tomorrow 02:30", "in 1h") to the next such instant after now_ms. Returns invalid
+// text unchanged, so that the schema reports the error.
+static const char *resolve_time(const struct time_of_option *of, const char *text, int64_t now_ms,
+                                int64_t *ret_ms)
 {
     struct zone_file zone;
     struct typed_time time;
@@ -28,7 +29,7 @@ static const char *settle(const struct time_of_option *of, const char *text, int
     char why[ZONE_FILE_WHY_ROOM], note[TYPED_TIME_NOTE_ROOM], written[INSTANT_TEXT_SIZE];
     *ret_ms = 0;
     if (!zone_file_open_typed(command_line_find(of->line, "zone"), &zone, why))
-        return text; // that is said when the zone itself is read
+        return text; // the error is reported when --zone is parsed
     struct typed_time_context context = {zone.zone, now_ms, TYPED_TIME_FUTURE};
     if (!typed_time_parse(text, &context, &time, &error))
         return text;
@@ -40,8 +41,9 @@ static const char *settle(const struct time_of_option *of, const char *text, int
     return arena_text(of->arena, bytes_of_text(written));
 }
 
-// "tomorrow 22:00 until 06:00", "in 5m for 1h": from an instant until another. "EXPR for DUR" stays as it is.
-static const char *settle_blackout(const struct command_line *line, const char *text, struct arena *arena)
+// Converts a blackout such as "tomorrow 22:00 until 06:00" or "in 5m for 1h" to "INSTANT until INSTANT".
+// Returns the recurring form "EXPR for DUR" unchanged.
+static const char *resolve_blackout(const struct command_line *line, const char *text, struct arena *arena)
 {
     const struct time_of_option of = {line, "blackout", arena};
     const char *until = strstr(text, " until "), *span = strstr(text, " for ");
@@ -52,11 +54,11 @@ static const char *settle_blackout(const struct command_line *line, const char *
     if (!word)
         return text;
     from = arena_text(arena, bytes_of(text, (size_t)(word - text)));
-    from = settle(&of, from, now_ms, &from_ms);
+    from = resolve_time(&of, from, now_ms, &from_ms);
     if (until)
-        to = settle(&of, until + strlen(" until "), now_ms, &to_ms);
-    if (until && from_ms && to_ms && to_ms <= from_ms) // 22:00 until 06:00
-        to = settle(&of, until + strlen(" until "), from_ms, &to_ms);
+        to = resolve_time(&of, until + strlen(" until "), now_ms, &to_ms);
+    if (until && from_ms && to_ms && to_ms <= from_ms) // crosses midnight: 22:00 until 06:00
+        to = resolve_time(&of, until + strlen(" until "), from_ms, &to_ms);
     char written[INSTANT_TEXT_SIZE];
     if (!until && from_ms && typed_time_parse_duration(span + strlen(" for "), &length_ms, &error)) {
         instant_print(from_ms + (int64_t)length_ms, written);
@@ -74,9 +76,9 @@ static const char *text_of(const struct command_line *line, const struct job_key
     const char *option = row->option.name;
     int64_t ms;
     if (row->field->kind == JOB_FIELD_INSTANT || row->field->kind == JOB_FIELD_INSTANTS)
-        return settle(&(struct time_of_option){line, option, arena}, text, clock_wall_ms(), &ms);
+        return resolve_time(&(struct time_of_option){line, option, arena}, text, clock_wall_ms(), &ms);
     if (strcmp(option, "blackout") == 0)
-        return settle_blackout(line, text, arena);
+        return resolve_blackout(line, text, arena);
     if (strcmp(option, "shards") == 0)
         return wording_format(arena, "shards %s", text);
     return row->option.argument ? text : "true";
@@ -101,7 +103,7 @@ int add_options_pairs(const struct command_line *line, const char *option, struc
     for (size_t i = 0; (text = command_line_find_nth(line, option, i)); i++) {
         const char *equals = strchr(text, '=');
         if (!equals || equals == text)
-            return print_usage("--%s %s: write --%s NAME=VALUE", option, text, option);
+            return print_usage("--%s %s: expected --%s NAME=VALUE", option, text, option);
         const char *key = arena_text(arena, bytes_of(text, (size_t)(equals - text)));
         job_file_set(arena, pairs, key, job_file_scalar(arena, equals + 1));
     }
@@ -162,9 +164,9 @@ static int add_command(const struct command_line *line, bool is_needed, struct a
 {
     bool has_shell = command_line_has(line, "shell");
     if (has_shell && line->has_rest)
-        return print_usage("--shell and a command behind `--` together; choose one");
+        return print_usage("use either --shell or a command after `--`, not both");
     if (!has_shell && !line->rest_count && (is_needed || line->has_rest))
-        return print_usage("no command: write it behind `--`, or a line for the shell with --shell \"...\"");
+        return print_usage("no command: give it after `--`, or give a shell command with --shell \"...\"");
     if (!line->rest_count)
         return COMMAND_DONE;
     struct job_file_node *run = job_file_list(arena);
@@ -177,12 +179,12 @@ static int add_command(const struct command_line *line, bool is_needed, struct a
 int add_options_read(const struct command_line *line, const struct job_file_node *before, struct arena *arena,
                      struct job_file_node *map)
 {
-    const char *rival = command_line_has(line, "spread") ? "spread" : "rolling";
-    arena->ceiling = SIZE_MAX; // the size of argv bounds it
+    const char *conflicting = command_line_has(line, "spread") ? "spread" : "rolling";
+    arena->ceiling = SIZE_MAX; // already bounded by the size of argv
     for (size_t i = 0; i < line->value_count; i++)
         RETURN_IF_ERROR(check_main_option(line, before, line->values[i].option->name));
-    if (command_line_has(line, "shards") && command_line_has(line, rival))
-        return print_usage("--shards and --%s together; choose one", rival);
+    if (command_line_has(line, "shards") && command_line_has(line, conflicting))
+        return print_usage("--shards and --%s cannot be used together", conflicting);
     for (const struct job_key *key = job_keys; key->name; key = job_keys_next(key))
         if (is_enabled(line, before, key))
             RETURN_IF_ERROR(add_key(line, key, arena, map));
@@ -204,8 +206,8 @@ static const char *option_of(const char *name, size_t size)
     return key ? key->option.name : NULL;
 }
 
-// What stands between backticks at the beginning is mostly what the person typed, so it stays.
-void add_options_name(const char *text, char ret_text[ADD_OPTIONS_TEXT_ROOM])
+// A plain word in backticks at the start of the text usually quotes the user's input, so it is not replaced.
+void add_options_reword(const char *text, char ret_text[ADD_OPTIONS_TEXT_ROOM])
 {
     size_t used = 0;
     for (const char *at = text; *at && used + 1 < ADD_OPTIONS_TEXT_ROOM;) {
@@ -226,11 +228,11 @@ void add_options_name(const char *text, char ret_text[ADD_OPTIONS_TEXT_ROOM])
     ret_text[used] = '\0';
 }
 
-int add_options_refuse(const struct job_file_error *error)
+int add_options_print_error(const struct job_file_error *error)
 {
     const char *option = error->key ? option_of(error->key, strlen(error->key)) : NULL;
     char text[ADD_OPTIONS_TEXT_ROOM];
-    add_options_name(error->text, text);
+    add_options_reword(error->text, text);
     if (option)
         return print_usage("--%s: %s", option, text);
     return print_usage("%s", text);

@@ -17,56 +17,58 @@ enum {
     DAY_OF_EVERY_MONTH = 28,
 };
 
-// What the settings above a line have said.
-struct reading {
+// Parser state: the settings that apply to the current line.
+struct parser {
     struct carried *carried;
     const char *user;
-    struct carried_job common; // holds the variables
+    struct carried_job common; // holds the environment variables
     const char *shell, *hours;
     uint64_t start_minute, random_minutes;
 };
 
 // ---- settings ----
 
-static bool read_hours(struct reading *reading, const char *value)
+static bool read_hours(struct parser *parser, const char *value)
 {
     uint64_t first;
     if (!strchr(value, '-') ||
-        !wording_number(wording_trim(&reading->carried->arena, value, strcspn(value, "-")), 23, &first))
+        !wording_number(wording_trim(&parser->carried->arena, value, strcspn(value, "-")), 23, &first))
         return false;
-    reading->start_minute = first * 60 + 1; // cronie looks at one minute past each hour
-    reading->hours = value;
+    parser->start_minute = first * 60 + 1; // cronie starts anacron at one minute past each hour
+    parser->hours = value;
     return true;
 }
 
-// NULL, or why it has no effect. Quotes and blanks are part of a value.
-static const char *read_setting(struct reading *reading, const char *name, const char *value)
+// Applies a NAME=value line. Returns NULL, or the reason why the setting has no effect. Quotes and blanks are
+// part of the value.
+static const char *read_setting(struct parser *parser, const char *name, const char *value)
 {
-    const char *word = wording_trim(&reading->carried->arena, value, strlen(value));
+    const char *word = wording_trim(&parser->carried->arena, value, strlen(value));
     if (strcmp(name, "START_HOURS_RANGE") == 0)
-        return read_hours(reading, word) ? NULL : "hours like 3-22 belong here";
+        return read_hours(parser, word) ? NULL : "expected a range of hours such as 3-22";
     if (strcmp(name, "RANDOM_DELAY") == 0)
-        return wording_number(word, DAY_MINUTES, &reading->random_minutes)
+        return wording_number(word, DAY_MINUTES, &parser->random_minutes)
                    ? NULL
-                   : "minutes belong here, up to a day";
+                   : "expected a number of minutes, up to one day";
     if (strcmp(name, "SHELL") == 0)
-        reading->shell = value;
-    if (!carried_set_variable(&reading->common, name, value))
-        return "a job cannot have this variable";
+        parser->shell = value;
+    if (!carried_set_variable(&parser->common, name, value))
+        return "this variable cannot be set for a job";
     if (strcmp(name, "MAILTO") == 0 && !wording_is_among(word, "root \"\"") && *word)
-        return "output is kept, not mailed (`katydid logs`); `katydid notify add` tells of failures";
+        return "output is stored, not mailed (`katydid logs`); use `katydid notify add` for failure alerts";
     return NULL;
 }
 
-// ---- when ----
+// ---- schedule ----
 
-// The day on which anacron last ran it; where that is not known, a Sunday that is the first of January.
-static int64_t last_day(const struct reading *reading, const char *name)
+// Returns the day on which anacron last ran the job. If unknown, returns 2023-01-01, which starts a week, a
+// month and a year.
+static int64_t last_day(const struct parser *parser, const char *name)
 {
-    struct arena *arena = &reading->carried->arena;
+    struct arena *arena = &parser->carried->arena;
     const char *text;
     uint64_t date;
-    if (reading->carried->machine.is_here && strcmp(reading->user, "root") == 0 &&
+    if (parser->carried->machine.is_local && strcmp(parser->user, "root") == 0 &&
         !wording_read_file(arena, wording_format(arena, SPOOL "/%s", name), &text) &&
         wording_number(wording_trim(arena, text, strlen(text)), 21991231, &date) && date > 19700101 &&
         date / 100 % 100 - 1 < 12 && date % 100 - 1 < 31)
@@ -75,7 +77,7 @@ static int64_t last_day(const struct reading *reading, const char *name)
     return calendar_days_of((struct calendar_date){2023, 1, 1});
 }
 
-// The day fields of an expression; NULL: the calendar has no such period.
+// Returns the three day fields of a cron expression for `period`, or NULL if cron cannot express the period.
 static const char *days_of(struct arena *arena, const char *period, int64_t day)
 {
     static const char *const WEEKDAYS[] = {"SUN", "MON", "TUE", "WED", "THU", "FRI", "SAT"};
@@ -102,8 +104,8 @@ static const char *set_time(struct carried_job *job, const char *period, int min
                      .kind = DEFINITION_CRON,
                      .expression = wording_format(job->arena, "%d %d %s", minute % 60, minute / 60, days)});
     if (!wording_number(period, (uint64_t)(LIMIT_PERIOD_MS_MAX / DAY_MS), &day_count) || day_count == 0)
-        return "the period is neither 1 to 3660 days nor @daily, @weekly, @monthly or @yearly";
-    carried_remark(job, "a period of %s days keeps its time of day in UTC", period);
+        return "the period must be 1 to 3660 days, @daily, @weekly, @monthly or @yearly";
+    carried_note(job, "a period of %s days keeps its time of day in UTC", period);
     return carried_add_trigger(job,
                                (struct definition_trigger){.kind = DEFINITION_EVERY,
                                                            .period_ms = day_count * DAY_MS,
@@ -112,86 +114,86 @@ static const char *set_time(struct carried_job *job, const char *period, int min
 
 // ---- jobs ----
 
-static void set_habits(const struct reading *reading, struct carried_job *job)
+static void set_anacron_defaults(const struct parser *parser, struct carried_job *job)
 {
     struct definition *definition = &job->definition;
-    definition->environment = reading->common.definition.environment;
-    definition->environment_count = reading->common.definition.environment_count;
+    definition->environment = parser->common.definition.environment;
+    definition->environment_count = parser->common.definition.environment_count;
     definition->directory = "/";
-    definition->jitter_ms = reading->random_minutes * MINUTE_MS;
+    definition->jitter_ms = parser->random_minutes * MINUTE_MS;
     definition->catch_up_within_ms = CARRIED_CATCH_UP_MS;
     definition->background = DEFINITION_BACKGROUND_KEEP;
     definition->wait_limit_ms = DEFINITION_WAIT_LIMIT_MS_MAX;
     definition->group.limit = 1;
     snprintf(definition->group.name, sizeof definition->group.name, "%.55s.anacron", job->machine->name);
     carried_set_condition(job, CONDITIONS_MAINS, NULL);
-    if (reading->hours)
-        carried_remark(job, "what was missed is caught up at any hour, not only in %s", reading->hours);
+    if (parser->hours)
+        carried_note(job, "missed runs are caught up at any hour, not only in %s", parser->hours);
 }
 
-static void take_job(const struct reading *reading, struct carried_job *job, const char *line)
+static void import_job(const struct parser *parser, struct carried_job *job, const char *line)
 {
-    const char *period = wording_take_word(job->arena, &line), *delay = wording_take_word(job->arena, &line),
-               *name = wording_take_word(job->arena, &line);
-    const char *why = carried_set_user(job, reading->user);
+    const char *period = wording_next_word(job->arena, &line), *delay = wording_next_word(job->arena, &line),
+               *name = wording_next_word(job->arena, &line);
+    const char *why = carried_set_user(job, parser->user);
     uint64_t minutes = 0;
     if (!*line || strchr(name, '/') || !wording_number(delay, INT32_MAX, &minutes))
-        why = "a line has a period, a delay in minutes, a name and a command; anacron passes it over as well";
+        why = "expected a period, a delay in minutes, a name and a command; anacron also ignores this line";
     if (!why)
-        why = set_time(job, period, (int)((reading->start_minute + minutes) % DAY_MINUTES),
-                       last_day(reading, name));
+        why = set_time(job, period, (int)((parser->start_minute + minutes) % DAY_MINUTES),
+                       last_day(parser, name));
     if (!why) {
-        carried_set_shell(job, reading->shell, line);
-        set_habits(reading, job);
+        carried_set_shell(job, parser->shell, line);
+        set_anacron_defaults(parser, job);
     }
-    bool is_root = strcmp(reading->user, "root") == 0;
-    (void)carried_end(reading->carried, job,
+    bool is_root = strcmp(parser->user, "root") == 0;
+    (void)carried_end(parser->carried, job,
                       wording_format(job->arena, "%s%sanacron.%s",
-                                     is_root ? "" : wording_name(job->arena, reading->user, false),
+                                     is_root ? "" : wording_name(job->arena, parser->user, false),
                                      is_root ? "" : ".", name),
                       why);
 }
 
-static void take_line(struct reading *reading, const char *source, const char *line)
+static void import_line(struct parser *parser, const char *source, const char *line)
 {
-    struct carried_job job = carried_begin(reading->carried, source);
+    struct carried_job job = carried_begin(parser->carried, source);
     size_t name_size = strcspn(line, BLANKS "=");
     const char *equals = line + name_size + strspn(line + name_size, BLANKS);
     if (!name_size || *equals != '=') {
-        take_job(reading, &job, line);
+        import_job(parser, &job, line);
         return;
     }
-    const char *why = read_setting(reading, wording_trim(job.arena, line, name_size), equals + 1);
+    const char *why = read_setting(parser, wording_trim(job.arena, line, name_size), equals + 1);
     if (why)
-        (void)carried_end(reading->carried, &job, "", why);
+        (void)carried_end(parser->carried, &job, "", why);
 }
 
 const char *anacrontab_import(struct carried *carried, const char *path, const char *user)
 {
     struct arena *arena = &carried->arena;
-    struct reading reading = {.carried = carried,
-                              .user = user,
-                              .common = carried_begin(carried, path),
-                              .shell = "/bin/sh",
-                              .start_minute = START_MINUTE};
+    struct parser parser = {.carried = carried,
+                            .user = user,
+                            .common = carried_begin(carried, path),
+                            .shell = "/bin/sh",
+                            .start_minute = START_MINUTE};
     const char *text, *why = wording_read_file(arena, path, &text);
     if (why)
         return wording_format(arena, "%s: %s", path, why);
     for (size_t number = 1, more; *text; number += 1 + more) {
-        struct buffer whole = {0};
-        const char *line = wording_take_line(arena, &text);
-        for (more = 0; wording_ends(line, "\\") && *text; more++, line = wording_take_line(arena, &text))
-            buffer_add(&whole, line, strlen(line) - 1);
-        buffer_add_text(&whole, line);
-        line = wording_of(arena, &whole);
+        struct buffer joined = {0};
+        const char *line = wording_next_line(arena, &text);
+        for (more = 0; wording_ends_with(line, "\\") && *text; more++, line = wording_next_line(arena, &text))
+            buffer_add(&joined, line, strlen(line) - 1);
+        buffer_add_text(&joined, line);
+        line = wording_from_buffer(arena, &joined);
         line += strspn(line, BLANKS);
         if (*line && *line != '#')
-            take_line(&reading, wording_format(arena, "%s:%zu: %s", path, number, line), line);
+            import_line(&parser, wording_format(arena, "%s:%zu: %s", path, number, line), line);
     }
     if (carried->job_count)
         carried_advise(carried,
-                       "after apply, put a # before these lines in %s or they run twice; leave anacron "
-                       "installed, for without it /etc/crontab runs cron.daily again",
+                       "after apply, comment out these lines in %s or they run twice; leave anacron "
+                       "installed, or /etc/crontab will run cron.daily again",
                        path);
     return NULL;
 }

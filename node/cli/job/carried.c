@@ -17,7 +17,7 @@
 #include "proto/name.h"
 #include "proto/text.h"
 
-#define ANCHOR_MS 1672531200000LL // 2023-01-01; not now, so that a second import says the same
+#define ANCHOR_MS 1672531200000LL // 2023-01-01; fixed, so that imports are reproducible
 
 enum { NOTE_ROOM = 1024, NAME_ATTEMPT_COUNT_MAX = 100 };
 
@@ -30,13 +30,13 @@ void carried_deinit(struct carried *carried)
 {
     arena_deinit(&carried->arena);
     buffer_deinit(&carried->yaml);
-    buffer_deinit(&carried->map);
+    buffer_deinit(&carried->report);
     buffer_deinit(&carried->advice);
     free(carried->names);
     *carried = (struct carried){0};
 }
 
-// ---- what is said ----
+// ---- notes and advice ----
 
 void carried_advise(struct carried *carried, const char *format, ...)
 {
@@ -60,34 +60,34 @@ static void add_note(struct carried_job *job, const char *title, const char *tex
     job->notes = job_file_extend(job->arena, job->notes, &job->note_count, &note, sizeof note);
 }
 
-void carried_lose(struct carried_job *job, const char *format, ...)
+void carried_note_dropped(struct carried_job *job, const char *format, ...)
 {
     char text[NOTE_ROOM];
     FORMAT_TEXT(text, format);
     add_note(job, "not carried over", text);
-    job->last_lost = wording_format(job->arena, "%s", text);
-    job->lost_count++;
+    job->last_dropped = wording_format(job->arena, "%s", text);
+    job->dropped_count++;
 }
 
-void carried_remark(struct carried_job *job, const char *format, ...)
+void carried_note(struct carried_job *job, const char *format, ...)
 {
     char text[NOTE_ROOM];
     FORMAT_TEXT(text, format);
     add_note(job, "note", text);
 }
 
-static void say(struct carried *carried, const char *indent, const char *text)
+static void report_line(struct carried *carried, const char *indent, const char *text)
 {
-    buffer_add_format(&carried->map, "%s%s\n", indent, text);
+    buffer_add_format(&carried->report, "%s%s\n", indent, text);
     carried_comment(carried, text);
 }
 
-// ---- parts of a job ----
+// ---- job fields ----
 
-// A copy with room for one more, so that earlier states of the job keep theirs.
-static void *longer(struct arena *arena, const void *items, size_t count, size_t size)
+// Returns a copy of the array with space for one more item. Copying keeps snapshots of the job valid.
+static void *copy_with_spare(struct arena *arena, const void *items, size_t count, size_t size)
 {
-    void *copy = arena_take(arena, count + 1, size);
+    void *copy = arena_alloc(arena, count + 1, size);
     return count ? memcpy(copy, items, count * size) : copy;
 }
 
@@ -95,7 +95,7 @@ const char *carried_add_trigger(struct carried_job *job, struct definition_trigg
 {
     struct definition *definition = &job->definition;
     if (definition->trigger_count == LIMIT_TRIGGER_COUNT_MAX)
-        return "it has more times than a job may have";
+        return "too many triggers for one job";
     definition->triggers = job_file_extend(job->arena, definition->triggers, &definition->trigger_count,
                                            &trigger, sizeof trigger);
     return NULL;
@@ -104,8 +104,8 @@ const char *carried_add_trigger(struct carried_job *job, struct definition_trigg
 const char *carried_set_user(struct carried_job *job, const char *user)
 {
     if (!name_is_user(bytes_of_text(user)))
-        return wording_format(job->arena, "a job cannot have the user %s", user);
-    if (job->machine->is_here && !getpwnam(user))
+        return wording_format(job->arena, "invalid user name %s", user);
+    if (job->machine->is_local && !getpwnam(user))
         return wording_format(job->arena, "there is no user %s on this machine", user);
     snprintf(job->definition.user, sizeof job->definition.user, "%s", user);
     return NULL;
@@ -118,14 +118,14 @@ void carried_set_shell(struct carried_job *job, const char *shell, const char *c
         job->definition.shell = command;
         return;
     }
-    job->definition.argv = memcpy(arena_take(job->arena, 1, sizeof argv), argv, sizeof argv);
+    job->definition.argv = memcpy(arena_alloc(job->arena, 1, sizeof argv), argv, sizeof argv);
     job->definition.argument_count = COUNT_OF(argv);
 }
 
 void carried_set_condition(struct carried_job *job, enum conditions_kind kind, const char *text)
 {
     struct conditions *when = &job->definition.when;
-    struct conditions_item *items = longer(job->arena, when->items, when->count, sizeof *items);
+    struct conditions_item *items = copy_with_spare(job->arena, when->items, when->count, sizeof *items);
     size_t at = 0;
     while (at < when->count && items[at].kind != kind)
         at++;
@@ -149,7 +149,7 @@ bool carried_set_variable(struct carried_job *job, const char *name, const char 
         text_starts_with(name, "KATYDID_"))
         return false;
     struct definition_pair *pairs =
-        longer(job->arena, definition->environment, definition->environment_count, sizeof *pairs);
+        copy_with_spare(job->arena, definition->environment, definition->environment_count, sizeof *pairs);
     pairs[at] = (struct definition_pair){name, value};
     definition->environment = pairs;
     definition->environment_count = MAX_OF(definition->environment_count, at + 1);
@@ -174,7 +174,7 @@ bool carried_read_size(const char *text, uint64_t base, uint64_t *ret_bytes)
     return bytes != 0;
 }
 
-// ---- whole jobs ----
+// ---- starting and finishing a job ----
 
 struct carried_job carried_begin(struct carried *carried, const char *source)
 {
@@ -191,7 +191,7 @@ struct carried_job carried_begin(struct carried *carried, const char *source)
     return job;
 }
 
-static bool is_given(const struct carried *carried, const char *name)
+static bool is_name_used(const struct carried *carried, const char *name)
 {
     for (size_t i = 0; i < carried->job_count; i++)
         if (strcmp(carried->names[i], name) == 0)
@@ -203,33 +203,33 @@ bool carried_name(struct carried *carried, const char *hint, const char *command
                   char ret_name[NAME_ROOM])
 {
     struct arena *arena = &carried->arena;
-    const char *whole =
+    const char *full_name =
         wording_format(arena, "%s.%s", carried->machine.name, wording_name(arena, hint, true));
-    bool is_cut = snprintf(ret_name, NAME_ROOM, "%s", whole) >= NAME_ROOM;
-    for (size_t round = 0; is_cut || is_given(carried, ret_name); round++, is_cut = false) {
+    bool is_truncated = snprintf(ret_name, NAME_ROOM, "%s", full_name) >= NAME_ROOM;
+    for (size_t round = 0; is_truncated || is_name_used(carried, ret_name); round++, is_truncated = false) {
         if (round == NAME_ATTEMPT_COUNT_MAX)
             return false;
-        AUTO_FREE char *seed = print_new("%s %s %s %zu", whole, command, round ? schedule : "", round);
+        AUTO_FREE char *seed = print_new("%s %s %s %zu", full_name, command, round ? schedule : "", round);
         const struct hash hash = hash_tagged("katydid-import-name-1", bytes_of_text(seed));
-        snprintf(ret_name, NAME_ROOM, "%.*s-%02x%02x", LIMIT_NAME_SIZE_MAX - (int)strlen("-3fa2"), whole,
+        snprintf(ret_name, NAME_ROOM, "%.*s-%02x%02x", LIMIT_NAME_SIZE_MAX - (int)strlen("-3fa2"), full_name,
                  hash.b[0], hash.b[1]);
     }
     return true;
 }
 
-void carried_keep(struct carried *carried, const struct definition *definition)
+void carried_append(struct carried *carried, const struct definition *definition)
 {
     job_yaml_print(definition, definition->name, &carried->yaml);
     memcpy(APPEND(carried->names, carried->job_count, carried->name_capacity), definition->name, NAME_ROOM);
 }
 
-// Periods get their phase, and what happens on one machine its place.
+// Fills in derived fields: interval triggers get an anchor, and an unpinned boot job runs on all nodes.
 static void complete(struct carried_job *job)
 {
     static const struct node_id everywhere;
     struct definition *definition = &job->definition;
     struct definition_trigger *triggers =
-        longer(job->arena, definition->triggers, definition->trigger_count, sizeof *triggers);
+        copy_with_spare(job->arena, definition->triggers, definition->trigger_count, sizeof *triggers);
     for (size_t i = 0; i < definition->trigger_count; i++) {
         if (triggers[i].kind == DEFINITION_EVERY && !triggers[i].from_end && !triggers[i].anchor_ms)
             triggers[i].anchor_ms =
@@ -241,20 +241,19 @@ static void complete(struct carried_job *job)
     definition->note = definition->note && *definition->note ? definition->note : NULL;
 }
 
-// NULL, or what `apply` would say of it.
-static const char *find_fault(const struct carried_job *job)
+// Validates the job. Returns NULL, or the error that `apply` would report.
+static const char *validate_job(const struct carried_job *job)
 {
     const struct job_schema_context context = {.now_ms = clock_wall_ms()};
     struct job_file_error error = {0};
     CLEANUP(job_set_deinit) struct job_set set = {0};
     CLEANUP(buffer_deinit) struct buffer file = {0};
     if (!job_yaml_can_print(&job->definition))
-        return "it does not fit a job: too long, not UTF-8, or with a name, zone or path that a job cannot "
-               "have";
+        return "not a valid job: too long, not UTF-8, or has an invalid name, time zone or path";
     buffer_add_text(&file, "katydid: 1\njobs:\n");
     job_yaml_print(&job->definition, job->definition.name, &file);
-    bool is_fine = job_set_add(&set, buffer_view(&file), &context, &error);
-    return is_fine ? NULL : wording_format(job->arena, "%s", error.text);
+    bool is_valid = job_set_add(&set, buffer_view(&file), &context, &error);
+    return is_valid ? NULL : wording_format(job->arena, "%s", error.text);
 }
 
 bool carried_end(struct carried *carried, struct carried_job *job, const char *hint, const char *why)
@@ -263,21 +262,21 @@ bool carried_end(struct carried *carried, struct carried_job *job, const char *h
         why = "too many jobs would have the same name";
     if (!why) {
         complete(job);
-        why = find_fault(job);
+        why = validate_job(job);
     }
     buffer_add_text(&carried->yaml, "\n");
-    say(carried, "", job->source);
+    report_line(carried, "", job->source);
     if (why)
-        say(carried, "    -> ", wording_format(job->arena, "not carried over: %s", why));
+        report_line(carried, "    -> ", wording_format(job->arena, "not carried over: %s", why));
     else
-        buffer_add_format(&carried->map, "    -> job %s\n", job->definition.name);
+        buffer_add_format(&carried->report, "    -> job %s\n", job->definition.name);
     // The notes of a rejected job would describe a job that does not exist.
     for (size_t i = 0; (!why || !job->definition.trigger_count) && i < job->note_count; i++)
-        say(carried, "       ", job->notes[i]);
-    carried->left_count += why != NULL;
+        report_line(carried, "       ", job->notes[i]);
+    carried->skipped_count += why != NULL;
     if (why)
         return false;
-    carried_keep(carried, &job->definition);
-    carried->lost_count += job->lost_count;
+    carried_append(carried, &job->definition);
+    carried->dropped_count += job->dropped_count;
     return true;
 }

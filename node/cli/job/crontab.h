@@ -1,20 +1,20 @@
-// crontab.h - a crontab as its daemon reads it: settings, and lines that run something.
+// crontab.h - parses a crontab into settings and job lines, the way its cron daemon would.
 //
-// Nothing is dropped: every line of the text becomes one item, in order, and what cannot be understood, or
-// never ran, is an item that says why and where. Two forms: a person's crontab, and the system's
-// (/etc/crontab, /etc/cron.d), which names the user in front of the command. Settings hold for the lines
-// below them. A line that `import --disable-old` has switched off is read as it was before.
+// Every line becomes one item, in order. A line that is invalid or never ran becomes an item with the reason
+// and column. There are two formats: user crontabs, and system crontabs (/etc/crontab, /etc/cron.d), which
+// have a user name before the command. Settings apply to the lines below them. A line commented out by
+// `import --disable-old` is parsed as if it were still active.
 //
-// Where `%` counts (crontab_dialect.h) an unescaped one ends the command: what follows is standard input,
-// each further `%` a newline; `\%` is a percent sign.
-// Everything lives in `arena`, whose ceiling the caller has raised.
+// In dialects where `%` is special (crontab_dialect.h), an unescaped `%` ends the command. The rest is
+// standard input, with each further `%` a newline. `\%` is a literal percent sign.
+// All results are allocated in `arena`, whose size limit the caller must raise.
 #ifndef NODE_CLI_JOB_CRONTAB_H
 #define NODE_CLI_JOB_CRONTAB_H
 
 #include "node/cli/job/crontab_dialect.h"
 #include "proto/arena.h"
 
-#define CRONTAB_OFF "#katydid: " // in front of a line that is a job now
+#define CRONTAB_OFF "#katydid: " // prefix that disables an imported line
 
 enum crontab_kind {
     CRONTAB_BLANK,
@@ -24,30 +24,30 @@ enum crontab_kind {
     CRONTAB_REFUSED,
 };
 
-struct crontab_setting { // those in force, the newest first
+struct crontab_setting { // linked list of the settings in effect, newest first
     const char *name, *value;
-    const struct crontab_setting *before;
+    const struct crontab_setting *previous;
 };
 
 struct crontab_item {
     enum crontab_kind kind;
-    size_t line;       // from 1
-    size_t line_count; // more than one where they are joined
-    const char *text;  // the line as it stands there
-    bool is_off;
-    const char *note; // what is not as it seems, or will not be as it was; NULL: nothing
-    // JOB
-    const char *expression; // as katydid reads it: fields, or a word like @daily
-    uint64_t pause_ms;      // instead of one: so long after each end
-    const char *user;       // NULL: the crontab's owner
+    size_t line;       // line number, starting at 1
+    size_t line_count; // more than 1 if continuation lines were joined
+    const char *text;  // original text of the line
+    bool is_disabled;
+    const char *note; // warning about surprising or changed behavior, or NULL
+    // Fields for CRONTAB_JOB:
+    const char *expression; // schedule in katydid's syntax: cron fields or a shorthand like @daily
+    uint64_t pause_ms;      // delay after each run ends; used instead of `expression`
+    const char *user;       // user to run as, or NULL for the crontab's owner
     const char *command;
-    const char *input; // NULL: none
-    bool is_single;    // -s: not while it runs
+    const char *input; // standard input of the command, or NULL
+    bool is_single;    // option -s: runs must not overlap
     const struct crontab_setting *settings;
-    // REFUSED
-    size_t column; // from 1; 0: the whole line
+    // Fields for CRONTAB_REFUSED:
+    size_t column; // error column starting at 1, or 0 for the entire line
     const char *reason;
-    bool is_bad; // for the daemon too
+    bool is_bad; // the cron daemon also rejects this line
 };
 
 struct crontab_form {
@@ -58,12 +58,12 @@ struct crontab_form {
 struct crontab {
     struct crontab_item *items;
     size_t count;
-    bool lacks_line_end; // behind a last line that says something
+    bool lacks_newline; // the last line is a setting or job and has no newline
 };
 
 void crontab_parse(struct bytes text, struct crontab_form form, struct arena *arena, struct crontab *ret);
 
-// The value in force, or NULL. Empty values count.
+// Returns the value of setting `name` in effect at `item` (possibly empty), or NULL if it is not set.
 const char *crontab_setting(const struct crontab_item *item, const char *name);
 
 #endif

@@ -19,14 +19,15 @@ static const struct crontab_dialect DIALECTS[] = {
      "nqs", .has_percent = true, .has_zone = true, .overlaps = true},
 };
 
-// The first that is there decides: daemons, then what a system would install.
+// Files that identify the dialect; the first one that exists wins. Daemons come first, then distribution
+// markers.
 static const struct {
     const char *path;
     enum crontab_dialect_kind kind;
 } SIGNS[] = {
-    {"/usr/bin/cronnext", CRONTAB_DIALECT_CRONIE}, // SUSE calls its daemon cron
+    {"/usr/bin/cronnext", CRONTAB_DIALECT_CRONIE}, // on SUSE, cronie's daemon is named cron
     {"/usr/sbin/cron", CRONTAB_DIALECT_DEBIAN},
-    {"/usr/local/bin/supercronic", CRONTAB_DIALECT_SUPERCRONIC}, // put into images that have a crond anyway
+    {"/usr/local/bin/supercronic", CRONTAB_DIALECT_SUPERCRONIC}, // often added to images that also have crond
     {"/usr/bin/supercronic", CRONTAB_DIALECT_SUPERCRONIC},
     {"/usr/sbin/crond", CRONTAB_DIALECT_CRONIE},
     {"/sbin/crond", CRONTAB_DIALECT_CRONIE},
@@ -60,7 +61,8 @@ const struct crontab_dialect *crontab_dialect_detect(const char *path, const cha
         *ret_sign = SIGNS[i].path;
         kind = is_busybox(SIGNS[i].path) ? CRONTAB_DIALECT_BUSYBOX : SIGNS[i].kind;
     }
-    if (kind == CRONTAB_DIALECT_DEBIAN && path && name_fits("/etc/crontabs*", path)) { // it never looks there
+    // Debian's cron never reads it
+    if (kind == CRONTAB_DIALECT_DEBIAN && path && name_glob("/etc/crontabs*", path)) {
         *ret_sign = "/etc/crontabs";
         kind = CRONTAB_DIALECT_BUSYBOX;
     }
@@ -73,7 +75,7 @@ bool crontab_dialect_reads(const struct crontab_dialect *dialect, const char *na
     if (dialect->kind == CRONTAB_DIALECT_DEBIAN)
         return run_parts_is_name(name);
     for (size_t i = 0; i < COUNT_OF(IGNORED); i++)
-        if (name_fits(IGNORED[i], name))
+        if (name_glob(IGNORED[i], name))
             return false;
     return true;
 }

@@ -1,4 +1,4 @@
-// crontab_dialect.h - the daemons that read crontabs, where they differ, and which of them a machine has.
+// crontab_dialect.h - differences between cron daemons, and detection of the installed one.
 //
 //                      debian        cronie, bsd   busybox                supercronic
 //   %                  begins input  begins input  itself                 itself
@@ -8,10 +8,10 @@
 //   a bad line         stops all     is skipped    is skipped             stops all
 //   settings           all           all           MAILTO, SHELL, PATH    all, for the whole file
 //   CRON_TZ            no            yes           no                     yes
-//   a run goes on      starts too    starts too    is not started         is not started
+//   overlapping run    is started    is started    is not started         is not started
 //
-// Time fields are in crontab_times.h. Source: what cron 3.0pl1-162 of Debian, cronie 1.7.2, busybox 1.35 and
-// supercronic do (tools/check-crontabs); for bsd, crontab(5) of FreeBSD and OpenBSD.
+// Time fields are in crontab_times.h. Source: tests of Debian's cron 3.0pl1-162, cronie 1.7.2, busybox 1.35
+// and supercronic (tools/check-crontabs); for bsd, crontab(5) of FreeBSD and OpenBSD.
 #ifndef NODE_CLI_JOB_CRONTAB_DIALECT_H
 #define NODE_CLI_JOB_CRONTAB_DIALECT_H
 
@@ -29,22 +29,22 @@ enum crontab_dialect_kind {
 
 struct crontab_dialect {
     enum crontab_dialect_kind kind;
-    const char *word;    // of --dialect
-    const char *daemon;  // in a sentence
-    const char *path;    // the PATH it gives; NULL: commands inherit the environment of the daemon
-    const char *options; // letters that may stand before a command, like -n
+    const char *word;    // value of --dialect
+    const char *daemon;  // name of the daemon for messages
+    const char *path;    // default PATH, or NULL if commands inherit the daemon's environment
+    const char *options; // option letters allowed before a command, such as n for -n
     bool has_percent;
-    bool has_zone;  // CRON_TZ
-    bool is_strict; // one bad line, and nothing of the file runs
-    bool overlaps;  // starts a line whose last run goes on
+    bool has_zone;  // supports CRON_TZ
+    bool is_strict; // one invalid line disables the entire file
+    bool overlaps;  // starts a job even if its previous run is still active
 };
 
-const struct crontab_dialect *crontab_dialect_find(const char *word); // NULL: none is called so
-// That of this machine, for the crontab at `path` (NULL: any). *ret_sign is the file that tells; NULL: none
-// does, and it is Debian's.
+const struct crontab_dialect *crontab_dialect_find(const char *word); // NULL if the name is unknown
+// Detects the local cron daemon that reads the crontab at `path` (NULL for any). Sets *ret_sign to the file
+// that identified the daemon, or to NULL if Debian's cron is assumed by default.
 const struct crontab_dialect *crontab_dialect_detect(const char *path, const char **ret_sign);
 
-// Does the daemon read a file of this name in /etc/cron.d?
+// Returns true if the daemon reads a file with this name in /etc/cron.d.
 bool crontab_dialect_reads(const struct crontab_dialect *dialect, const char *name);
 
 #endif

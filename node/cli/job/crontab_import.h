@@ -1,14 +1,16 @@
-// crontab_import.h - crontabs become a job file: what each line turns into, and what is said about the rest.
+// crontab_import.h - converts crontabs into a job file and a line-by-line report.
 //
-// Every line is counted: carried over (crontab_job.h), or listed with the reason. What differs is said in a
-// note. Comments go with the job below them. What never ran where it lies stays behind, a whole file too.
+// Every line is either imported (crontab_job.h) or reported with a reason. Changes in behavior get a note.
+// Comments stay with the job below them. Lines and files that cron never ran are not imported.
 //
-// A job is called after its machine, its crontab and its program, so that no other crontab has the name:
-//   nas.ops.backup           of the user ops
-//   nas.etc.cron.daily       of /etc/crontab
-//   nas.php-sessionclean     of /etc/cron.d/php
-//   nas.root.daily.man-db    of /etc/cron.daily
-// A second one of that name gets a few digits made of its line, which stay when other lines come and go.
+// A job is named after its machine, crontab and program, so that names from different crontabs do not
+// collide:
+//   nas.ops.backup           from the crontab of user ops
+//   nas.etc.cron.daily       from /etc/crontab
+//   nas.php-sessionclean     from /etc/cron.d/php
+//   nas.root.daily.man-db    from /etc/cron.daily
+// A duplicate name gets a suffix hashed from its line, which stays stable when other lines are added or
+// removed.
 #ifndef NODE_CLI_JOB_CRONTAB_IMPORT_H
 #define NODE_CLI_JOB_CRONTAB_IMPORT_H
 
@@ -17,12 +19,12 @@
 struct crontab_import_job {
     struct definition definition;
     const char *path;
-    const struct crontab_item *item; // its line is 0 for a program of a folder
+    const struct crontab_item *item; // source line; its number is 0 for a run-parts script
 };
 
 struct crontab_import_file {
     const char *path;
-    struct bytes text; // as it was read
+    struct bytes text; // file contents at the time of the import
 };
 
 struct crontab_import {
@@ -31,19 +33,19 @@ struct crontab_import {
     size_t job_count, job_capacity;
     struct crontab_import_file *files; // owned
     size_t file_count, file_capacity;
-    size_t line_count;    // that say something: neither blank nor comment
-    size_t setting_count; // lines that set something for the jobs below
+    size_t line_count;    // number of lines that are neither blank nor comments
+    size_t setting_count; // number of imported NAME=value lines
 };
 
-void crontab_import_deinit(struct crontab_import *import); // safe on a zeroed one
+void crontab_import_deinit(struct crontab_import *import); // safe on a zeroed struct
 
-// A crontab's text, whole.
+// Imports the complete text of one crontab.
 void crontab_import_text(struct crontab_import *import, const struct crontab_job_source *source,
                          struct bytes text);
-// The program source->path of a run-parts directory, due by a word like @daily.
-void crontab_import_part(struct crontab_import *import, const struct crontab_job_source *source,
-                         const char *expression);
-// Something that is no line and is not carried over either: a file cron itself would ignore.
-void crontab_import_leave(struct crontab_import *import, const char *what, const char *why);
+// Imports the run-parts script source->path, scheduled by a shorthand such as @daily.
+void crontab_import_script(struct crontab_import *import, const struct crontab_job_source *source,
+                           const char *expression);
+// Reports that `what` is not imported, for example a file that cron would also ignore.
+void crontab_import_skip(struct crontab_import *import, const char *what, const char *why);
 
 #endif

@@ -23,19 +23,20 @@ enum {
 static const struct crontab_setting *set(struct arena *arena, const struct crontab_setting *before,
                                          const char *name, const char *value)
 {
-    struct crontab_setting *setting = arena_take(arena, 1, sizeof *setting);
+    struct crontab_setting *setting = arena_alloc(arena, 1, sizeof *setting);
     *setting = (struct crontab_setting){name, value, before};
     return setting;
 }
 
-// Source: pam_env(8). The daemon sets HOME and SHELL itself, afterwards.
+// Adds the variables of a pam_env(8) file to `settings`. Skips HOME and SHELL, which the cron daemon
+// overrides.
 static const struct crontab_setting *read_variables(const char *path, struct arena *arena,
                                                     const struct crontab_setting *settings)
 {
     CLEANUP(buffer_deinit) struct buffer text = {0};
     for (char *rest = wording_load(path, &text), *line; (line = strsep(&rest, "\n"));) {
         line += strspn(line, " \t");
-        line += name_fits("export *", line) ? strlen("export ") : 0;
+        line += name_glob("export *", line) ? strlen("export ") : 0;
         line[strcspn(line, "#")] = '\0';
         char *value = line, *name = strsep(&value, "=");
         if (!value || !job_value_is_variable(name) || !name_is_text(bytes_of_text(value), SIZE_MAX) ||
@@ -54,15 +55,15 @@ static bool has_pam(const struct crontab_dialect *dialect)
            (dialect->kind == CRONTAB_DIALECT_CRONIE && access("/etc/pam.d/crond", F_OK) == 0);
 }
 
-// As of somebody who has left. Only root can tell. Source: pam_unix(8), shadow(5).
+// Returns true if the user's account has expired. Only root can read this. Source: pam_unix(8), shadow(5).
 static bool has_expired(const char *user)
 {
     const struct spwd *entry = getspnam(user);
     return entry && entry->sp_expire >= 0 && entry->sp_expire <= clock_wall_ms() / 1000 / DAY_S;
 }
 
-// Ubuntu starts its cron with -P: commands get the PATH of the session.
-static bool leaves_path(void)
+// Returns true if cron is started with -P, as on Ubuntu. Commands then inherit the session's PATH.
+static bool inherits_path(void)
 {
     CLEANUP(buffer_deinit) struct buffer text = {0};
     return strstr(wording_load("/lib/systemd/system/cron.service", &text), "/cron -f -P") != NULL;
@@ -73,17 +74,18 @@ const struct crontab_setting *crontab_job_read_session(const struct crontab_dial
 {
     bool is_debian = dialect->kind == CRONTAB_DIALECT_DEBIAN;
     arena->ceiling = SIZE_MAX;
-    const struct crontab_setting *settings = is_debian ? set(arena, NULL, "LANG", "C") : NULL; // as with none
+    // Same as an unset LANG
+    const struct crontab_setting *settings = is_debian ? set(arena, NULL, "LANG", "C") : NULL;
     if (is_here && has_pam(dialect))
         settings = read_variables("/etc/environment", arena, settings);
     if (is_here && is_debian)
         settings = read_variables("/etc/default/locale", arena, settings);
-    return !dialect->path || (is_here && is_debian && leaves_path())
+    return !dialect->path || (is_here && is_debian && inherits_path())
                ? settings
                : set(arena, settings, "PATH", dialect->path);
 }
 
-static bool says_something(const char *path)
+static bool has_settings(const char *path)
 {
     CLEANUP(buffer_deinit) struct buffer text = {0};
     for (char *rest = wording_load(path, &text), *line; (line = strsep(&rest, "\n"));)
@@ -97,25 +99,25 @@ bool crontab_job_loses_limits(const struct crontab_dialect *dialect)
     glob_t found;
     if (!has_pam(dialect))
         return false;
-    bool does = says_something("/etc/security/limits.conf");
+    bool result = has_settings("/etc/security/limits.conf");
     if (glob("/etc/security/limits.d/*.conf", 0, NULL, &found) != 0)
-        return does;
+        return result;
     for (size_t i = 0; i < found.gl_pathc; i++)
-        does |= says_something(found.gl_pathv[i]);
+        result |= has_settings(found.gl_pathv[i]);
     globfree(&found);
-    return does;
+    return result;
 }
 
-const char *crontab_job_judge_setting(const struct crontab_dialect *dialect,
+const char *crontab_job_check_setting(const struct crontab_dialect *dialect,
                                       const struct crontab_setting *setting)
 {
     bool sets_user = dialect->kind == CRONTAB_DIALECT_CRONIE || dialect->kind == CRONTAB_DIALECT_BSD;
     if ((strcmp(setting->name, "LOGNAME") == 0 && dialect->path) ||
         (strcmp(setting->name, "USER") == 0 && sets_user))
-        return "cron itself sets it to the user of the job, and so does katydid";
+        return "both cron and katydid set this variable to the job's user";
     if (!job_value_is_variable(setting->name))
-        return "the name of a variable has letters, digits, `_` and `.`, and no digit first";
-    return name_fits("KATYDID_*", setting->name) ? "variables of this name are katydid's own" : NULL;
+        return "a variable name may contain letters, digits, `_` and `.`, and cannot start with a digit";
+    return name_glob("KATYDID_*", setting->name) ? "this variable name is reserved for katydid" : NULL;
 }
 
 struct variables {
@@ -123,16 +125,16 @@ struct variables {
     size_t count;
 };
 
-// Those that are not there yet. False: no room.
+// Adds the settings that are not yet in `variables`. Returns false if there are too many.
 static bool add_variables(struct variables *variables, const struct crontab_dialect *dialect,
                           const struct crontab_setting *setting)
 {
-    for (; setting; setting = setting->before) {
+    for (; setting; setting = setting->previous) {
         size_t at = 0;
         while (at < variables->count && strcmp(variables->pairs[at].key, setting->name) != 0)
             at++;
         bool is_for_daemon = dialect->kind == CRONTAB_DIALECT_BUSYBOX && strcmp(setting->name, "MAILTO") == 0;
-        if (at < variables->count || is_for_daemon || crontab_job_judge_setting(dialect, setting))
+        if (at < variables->count || is_for_daemon || crontab_job_check_setting(dialect, setting))
             continue;
         if (variables->count == LIMIT_ENVIRONMENT_COUNT_MAX)
             return false;
@@ -150,7 +152,8 @@ static bool set_environment(const struct crontab_job_source *source, const struc
                             struct arena *arena, struct definition *definition)
 {
     const struct crontab_dialect *dialect = source->dialect;
-    struct variables variables = {arena_take(arena, LIMIT_ENVIRONMENT_COUNT_MAX, sizeof *variables.pairs), 0};
+    struct variables variables = {arena_alloc(arena, LIMIT_ENVIRONMENT_COUNT_MAX, sizeof *variables.pairs),
+                                  0};
     if (!add_variables(&variables, dialect, item->settings) ||
         !add_variables(&variables, dialect, source->session))
         return false;
@@ -160,18 +163,19 @@ static bool set_environment(const struct crontab_job_source *source, const struc
     return true;
 }
 
-// ---- what and when ----
+// ---- schedule and command ----
 
-// Does the daemon go by what the clock shows when summer time begins and ends, where katydid would not?
+// Returns true if the daemon follows the wall clock across daylight saving changes for this expression, while
+// katydid by default does not.
 static bool follows_clock(const struct crontab_dialect *dialect, const char *expression)
 {
     struct cron cron;
     struct trigger_error error;
-    bool does = dialect->kind == CRONTAB_DIALECT_BUSYBOX || (dialect->path && *expression == '*');
-    return does && cron_parse(expression, "", &cron, &error) && !cron.is_real_time;
+    bool result = dialect->kind == CRONTAB_DIALECT_BUSYBOX || (dialect->path && *expression == '*');
+    return result && cron_parse(expression, "", &cron, &error) && !cron.is_real_time;
 }
 
-// Then a year of the zone has fewer due times than one whose clock never jumps.
+// Detects merged starts by counting: a year in the job's zone then has fewer due times than a year in UTC.
 bool crontab_job_merges_starts(const struct crontab_dialect *dialect, const struct definition *definition,
                                int64_t now_ms)
 {
@@ -185,7 +189,7 @@ bool crontab_job_merges_starts(const struct crontab_dialect *dialect, const stru
         cron.is_real_time || !zone_file_open(definition->zone, &zone, why))
         return false;
     int64_t from_s = now_ms / 1000 / DAY_S * DAY_S + DAY_S / 2,
-            until_s = from_s + 366 * DAY_S; // no clock jumps at noon
+            until_s = from_s + 366 * DAY_S; // DST never changes at noon
     return cron_count(&cron, zone.zone, rules, 1000 * zone_local_at(zone.zone, from_s).first_s,
                       1000 * zone_local_at(zone.zone, until_s).first_s) <
            cron_count(&cron, zone_utc(), rules, 1000 * from_s, 1000 * until_s);
@@ -203,7 +207,7 @@ static uint64_t delay_ms_of(const struct crontab_dialect *dialect, const struct 
 static void set_trigger(const struct crontab_job_source *source, const struct crontab_item *item,
                         struct arena *arena, struct definition *definition)
 {
-    struct definition_trigger *trigger = arena_take(arena, 1, sizeof *trigger);
+    struct definition_trigger *trigger = arena_alloc(arena, 1, sizeof *trigger);
     definition->triggers = trigger;
     definition->trigger_count = 1;
     if (item->pause_ms) {
@@ -235,8 +239,8 @@ const char *crontab_job_make(const struct crontab_job_source *source, const stru
     char why[ZONE_FILE_WHY_ROOM];
     if (problem)
         return problem;
-    if (source->machine->is_here && has_pam(source->dialect) && has_expired(definition->user))
-        return wording_format(job->arena, "the account of %s has expired, so cron runs nothing of it",
+    if (source->machine->is_local && has_pam(source->dialect) && has_expired(definition->user))
+        return wording_format(job->arena, "the account of %s has expired, so cron does not run its jobs",
                               definition->user);
     if (zone_name && *zone_name && !zone_file_open(zone_name, &zone, why))
         return wording_format(job->arena, "CRON_TZ=%.60s: %s", zone_name, why);
@@ -251,6 +255,6 @@ const char *crontab_job_make(const struct crontab_job_source *source, const stru
     definition->standard_input = item->input;
     carried_set_shell(job, shell ? shell : "/bin/sh", item->command);
     if (!set_environment(source, item, job->arena, definition))
-        return "more variables are set for it than a job may have";
-    return job_yaml_can_print(definition) ? NULL : "it does not fit a job: too long, or its shell is missing";
+        return "too many environment variables for one job";
+    return job_yaml_can_print(definition) ? NULL : "not a valid job: too long, or its shell is missing";
 }

@@ -1,35 +1,35 @@
-// crontab_job.h - the job that does what one line of a crontab did.
+// crontab_job.h - builds the job that is equivalent to one crontab line.
 //
-// It keeps the habits of its daemon, each by a key that can be seen and taken out: no time limit, what it
-// leaves behind lives on, set-user-id programs work, runs overlap or not, nothing is caught up, a run that a
-// reboot cut off is not begun again. And it finds the same: shell, folder, PATH and the other settings.
+// The job reproduces cron's behavior with explicit keys that the user can remove: no time limit, background
+// processes survive, setuid programs work, runs overlap if the daemon allows it, no catch-up, and no rerun
+// after a reboot. The shell, working directory, PATH and other variables are also the same as under cron.
 #ifndef NODE_CLI_JOB_CRONTAB_JOB_H
 #define NODE_CLI_JOB_CRONTAB_JOB_H
 
 #include "node/cli/job/carried.h"
 #include "node/cli/job/crontab.h"
 
-// What the jobs of one crontab have in common. Borrowed.
+// Properties shared by all jobs of one crontab. All pointers are borrowed.
 struct crontab_job_source {
     const struct crontab_dialect *dialect;
-    const char *path;                      // as it stands in messages
-    const char *user;                      // of a person's crontab; NULL: each line names one
+    const char *path;                      // path of the crontab, as shown in messages
+    const char *user;                      // owner of a user crontab, or NULL if each line names a user
     const struct carried_machine *machine; // its zone applies unless the crontab sets CRON_TZ
-    bool is_installed;                     // it lies where the daemon looks
-    const struct crontab_setting *session; // what the daemon sets before the crontab does
+    bool is_installed;                     // the file is in a location that the cron daemon reads
+    const struct crontab_setting *session; // default variables that the daemon sets before the crontab's own
 };
 
-// What the daemon gives its commands: a PATH, and where it is this machine's /etc/environment and the locale.
+// Returns the daemon's default environment: PATH and, for the local machine, /etc/environment and the locale.
 const struct crontab_setting *crontab_job_read_session(const struct crontab_dialect *dialect, bool is_here,
                                                        struct arena *arena);
-// Does PAM set limits for the commands of this machine's daemon? Jobs do not get those.
+// Returns true if PAM sets resource limits for local cron commands. Imported jobs do not get these limits.
 bool crontab_job_loses_limits(const struct crontab_dialect *dialect);
-// Why a setting does not reach the commands; NULL: it does.
-const char *crontab_job_judge_setting(const struct crontab_dialect *dialect,
+// Returns the reason why a setting is not passed to commands, or NULL if it is passed.
+const char *crontab_job_check_setting(const struct crontab_dialect *dialect,
                                       const struct crontab_setting *setting);
 
-// Does the daemon start it several times at once when summer time begins, as with `0 2,3 * * *`? A job starts
-// once.
+// Returns true if cron starts the job several times at once when daylight saving time begins, as with `0 2,3
+// * * *`. katydid starts it only once.
 bool crontab_job_merges_starts(const struct crontab_dialect *dialect, const struct definition *definition,
                                int64_t now_ms);
 

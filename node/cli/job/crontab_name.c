@@ -10,16 +10,17 @@ enum { WORD_ROOM = 64 };
 
 static const char GAPS[] = " \t\"'", ENDS[] = ";&|(){}`\n";
 
-// Patterns, cut by blanks. A preparation says nothing with its arguments; behind a wrapper the command goes
-// on.
-static const char PREPARATIONS[] = "cd test [ [[ command which type hash sleep . source export set umask for "
-                                   "case fi done exit true : pgrep pidof";
+// Space-separated patterns. A setup command is skipped with its arguments. After a wrapper, the search
+// continues with the wrapped command.
+static const char SETUP_COMMANDS[] =
+    "cd test [ [[ command which type hash sleep . source export set umask for "
+    "case fi done exit true : pgrep pidof";
 static const char WRAPPERS[] =
     "if then else elif while until do ! exec env nice ionice chrt sudo doas time timeout "
     "nohup setsid chronic cronic run-one flock busybox systemd-cat";
 static const char INTERPRETERS[] =
     "sh bash dash ash zsh ksh php php?.? php? python python? python?.* perl ruby node";
-static const char WITH_VALUE[] = "-u -g -d -t"; // options, of sudo, php and systemd-cat
+static const char WITH_VALUE[] = "-u -g -d -t"; // options of sudo, php, systemd-cat that take a value
 
 static bool is_among(const char *word, const char *patterns)
 {
@@ -27,14 +28,15 @@ static bool is_among(const char *word, const char *patterns)
     for (size_t size; *patterns; patterns += size + (patterns[size] == ' ')) {
         size = strcspn(patterns, " ");
         snprintf(pattern, sizeof pattern, "%.*s", (int)size, patterns);
-        if (name_fits(pattern, word))
+        if (name_glob(pattern, word))
             return true;
     }
     return false;
 }
 
-// The next word of this simple command, without its folder. False: there is none.
-static bool take_word(const char **at, char ret_word[WORD_ROOM], bool *ret_is_operand)
+// Reads the next word of a simple command, without any directory prefix. Returns false at the end of the
+// command.
+static bool next_word(const char **at, char ret_word[WORD_ROOM], bool *ret_is_operand)
 {
     const char *start = *at + strspn(*at, GAPS), *end = start, *base = start;
     for (; *end && !strchr(GAPS, *end) && !strchr(ENDS, *end); end++)
@@ -48,15 +50,16 @@ static bool take_word(const char **at, char ret_word[WORD_ROOM], bool *ret_is_op
     return size > 0;
 }
 
-// Of one simple command. False: it is about nothing, and `ret_word` is the best there is, or "".
+// Finds the program that one simple shell command runs. Returns false if there is only setup (cd, test), a
+// wrapper or inline code; `ret_word` is then a fallback name, or empty.
 static bool find_program(const char **at, char ret_word[WORD_ROOM])
 {
     char word[WORD_ROOM];
     bool is_operand, skips = false;
     ret_word[0] = '\0';
-    while (take_word(at, word, &is_operand)) {
+    while (next_word(at, word, &is_operand)) {
         if (is_among(word, "-e -r -c") && is_among(ret_word, "perl ruby node php* python*"))
-            return false; // a text in another language follows
+            return false; // inline script code follows
         bool is_program = strcmp(word, ".") == 0 || (is_operand && !skips);
         skips =
             is_among(word, WITH_VALUE) || (is_program ? strcmp(word, "flock") == 0 : skips && !is_operand);
@@ -64,9 +67,9 @@ static bool find_program(const char **at, char ret_word[WORD_ROOM])
             continue;
         memcpy(ret_word, word, WORD_ROOM);
         if (is_among(word, ". source"))
-            (void)take_word(at, ret_word, &is_operand);
+            (void)next_word(at, ret_word, &is_operand);
         if (!is_among(word, WRAPPERS) && !is_among(word, INTERPRETERS))
-            return !is_among(word, PREPARATIONS);
+            return !is_among(word, SETUP_COMMANDS);
     }
     return false;
 }
@@ -85,15 +88,15 @@ static void find_word(const char *command, char ret_word[WORD_ROOM])
     }
 }
 
-void crontab_name(const char *command, char *ret_name, size_t room)
+void crontab_name(const char *command, char *ret_name, size_t size)
 {
     char word[WORD_ROOM];
-    size_t kept = 0;
+    size_t length = 0;
     find_word(command, word);
-    for (const char *c = word; *c && kept + 1 < room; c++)
-        if ((unsigned char)*c < 0x80 && (isalnum((unsigned char)*c) || (kept && strchr("._-", *c))))
-            ret_name[kept++] = *c;
-    ret_name[kept] = '\0';
-    if (!kept)
-        snprintf(ret_name, room, "job");
+    for (const char *c = word; *c && length + 1 < size; c++)
+        if ((unsigned char)*c < 0x80 && (isalnum((unsigned char)*c) || (length && strchr("._-", *c))))
+            ret_name[length++] = *c;
+    ret_name[length] = '\0';
+    if (!length)
+        snprintf(ret_name, size, "job");
 }

@@ -16,24 +16,25 @@
 #include "node/io/file.h"
 #include "node/io/file_update.h"
 
-// Alpine and OpenWrt, Debian, SUSE, and last, for the two before lie in it, Red Hat and Arch.
+// Spool directories of Alpine and OpenWrt, Debian, SUSE, and Red Hat and Arch. The last one must stay last,
+// because it is the parent of the previous two.
 static const char *const SPOOLS[] = {"/etc/crontabs", "/var/spool/cron/crontabs", "/var/spool/cron/tabs",
                                      "/var/spool/cron"};
 
-static bool is_or_is_in(const char *path, const char *folder)
+static bool is_or_is_in(const char *path, const char *directory)
 {
-    size_t size = strlen(folder);
-    return strncmp(path, folder, size) == 0 &&
+    size_t size = strlen(directory);
+    return strncmp(path, directory, size) == 0 &&
            (!path[size] || (path[size] == '/' && !strchr(path + size + 1, '/')));
 }
 
 enum crontab_place_kind crontab_place_of(const char *path)
 {
-    if (strcmp(path, CRONTAB_PLACE_SYSTEM) == 0 || is_or_is_in(path, CRONTAB_PLACE_DROPS))
+    if (strcmp(path, CRONTAB_PLACE_SYSTEM) == 0 || is_or_is_in(path, CRONTAB_PLACE_CRON_D))
         return CRONTAB_PLACE_OF_SYSTEM;
     for (size_t i = 0; i < COUNT_OF(SPOOLS); i++)
         if (is_or_is_in(path, SPOOLS[i]))
-            return CRONTAB_PLACE_OF_PERSON;
+            return CRONTAB_PLACE_OF_USER;
     return CRONTAB_PLACE_ELSEWHERE;
 }
 
@@ -45,14 +46,14 @@ const char *crontab_place_spool(void)
     return NULL;
 }
 
-static const char *why_not_of_person(const struct crontab_dialect *dialect, const char *name,
-                                     const struct stat *status)
+static const char *check_user_crontab(const struct crontab_dialect *dialect, const char *name,
+                                      const struct stat *status)
 {
     const struct passwd *user = getpwnam(name);
     if (!user)
-        return "there is no user of this name, so it never ran";
+        return "there is no user with this name, so it never ran";
     if (status->st_uid != 0 && (dialect->kind == CRONTAB_DIALECT_BUSYBOX || status->st_uid != user->pw_uid))
-        return "cron ignores it for its owner, so it never ran";
+        return "cron ignores it because it has the wrong owner, so it never ran";
     if (dialect->kind == CRONTAB_DIALECT_DEBIAN && (status->st_mode & 07777) != 0600)
         return "cron ignores it unless its mode is 600, so it never ran";
     return NULL;
@@ -73,17 +74,17 @@ const char *crontab_place_why_ignored(const struct crontab_dialect *dialect, con
         return NULL;
     const char *name = strrchr(path, '/') + 1;
     if (status.st_nlink != 1 && dialect->kind != CRONTAB_DIALECT_BUSYBOX)
-        return "cron ignores files that have a second name, so it never ran";
-    if (kind == CRONTAB_PLACE_OF_PERSON && dialect->kind == CRONTAB_DIALECT_DEBIAN && is_link(path))
-        return "cron follows no link there, so it never ran";
-    if (kind == CRONTAB_PLACE_OF_PERSON)
-        return why_not_of_person(dialect, name, &status);
+        return "cron ignores files with several hard links, so it never ran";
+    if (kind == CRONTAB_PLACE_OF_USER && dialect->kind == CRONTAB_DIALECT_DEBIAN && is_link(path))
+        return "cron does not follow symbolic links there, so it never ran";
+    if (kind == CRONTAB_PLACE_OF_USER)
+        return check_user_crontab(dialect, name, &status);
     if (dialect->kind == CRONTAB_DIALECT_BUSYBOX)
-        return "busybox's crond reads the crontabs of users alone, so it never ran";
+        return "busybox's crond reads only user crontabs, so it never ran";
     if (!crontab_dialect_reads(dialect, name))
         return "cron ignores files with such names";
     if (status.st_uid != 0 || (status.st_mode & (S_IWGRP | S_IWOTH)))
-        return "cron ignores it unless it is root's and nobody else may write it, so it never ran";
+        return "cron ignores it unless it is owned and writable only by root, so it never ran";
     return NULL;
 }
 
@@ -96,29 +97,29 @@ int crontab_place_read(const char *path, struct buffer *ret_text)
     return (program && pclose(program) != 0) || error ? print_failure("`%s` failed", path) : COMMAND_DONE;
 }
 
-// ---- changing one ----
+// ---- rewriting a crontab ----
 
-enum { CHANGED = -1 }; // beside errno
+enum { CHANGED = -1 }; // distinct from all errno values
 
 static int write_own(struct bytes before, struct bytes text)
 {
     CLEANUP(buffer_deinit) struct buffer now = {0};
     RETURN_IF_ERROR(crontab_place_read(CRONTAB_PLACE_OWN, &now));
     if (!bytes_equal(buffer_view(&now), before))
-        return print_failure("your crontab was edited just now; try again");
+        return print_failure("your crontab changed during the import; try again");
     FILE *program = popen("crontab -", "we");
     bool is_written = program && fwrite(text.data, 1, text.size, program) == text.size;
     return program && pclose(program) == 0 && is_written ? COMMAND_DONE : print_failure("`crontab -` failed");
 }
 
-static bool holds(int file, struct bytes text)
+static bool has_content(int file, struct bytes text)
 {
     CLEANUP(buffer_deinit) struct buffer now = {0};
     return file_read(file, text.size, &now) == 0 && bytes_equal(buffer_view(&now), text);
 }
 
-// Access lists, and the label without which cron under SELinux runs nothing of a file. Those that are about
-// the content (IMA, EVM) the kernel makes anew or refuses.
+// Copies extended attributes, including ACLs and the SELinux label that cron requires. Skips IMA and EVM
+// attributes, which depend on the content and are managed by the kernel.
 static bool copy_attributes(int from, int to)
 {
     char names[4096], value[4096];
@@ -135,10 +136,10 @@ static bool copy_attributes(int from, int to)
 
 // Replaces the file and keeps the owner, mode and attributes of `old`. Returns 0, or an errno if it is
 // unchanged.
-static int put_in_place(int folder, const char *name, int old, struct bytes text)
+static int put_in_place(int directory, const char *name, int old, struct bytes text)
 {
     struct stat status;
-    struct file_update update = {.directory = folder, .path = name};
+    struct file_update update = {.directory = directory, .path = name};
     int error = file_update_begin(&update);
     if (!error)
         error = file_write(update.fd, text);
@@ -152,20 +153,22 @@ static int put_in_place(int folder, const char *name, int old, struct bytes text
     return update.is_in_place ? 0 : -error;
 }
 
-// 0, CHANGED or an errno. Whoever owns a folder on the way may have put a link there since the text was read:
-// so all goes by one descriptor, and only a file that holds this very text is replaced.
+// Replaces the file at `real` if it still contains `before`. Returns 0, CHANGED or an errno. A directory's
+// owner could have swapped in a symlink since the file was read, so all steps use one directory descriptor.
 static int replace(char *real, struct bytes before, struct bytes text)
 {
     char *name = strrchr(real, '/');
     *name++ = '\0';
-    int folder = open(*real ? real : "/", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    if (folder < 0)
+    int directory = open(*real ? real : "/", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (directory < 0)
         return errno;
-    int old = openat(folder, name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_NOCTTY | O_CLOEXEC);
-    int error = old < 0 ? errno : holds(old, before) ? put_in_place(folder, name, old, text) : CHANGED;
+    int old = openat(directory, name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_NOCTTY | O_CLOEXEC);
+    int error = old < 0                    ? errno
+                : has_content(old, before) ? put_in_place(directory, name, old, text)
+                                           : CHANGED;
     if (old >= 0)
         close(old);
-    close(folder);
+    close(directory);
     return error;
 }
 
@@ -176,7 +179,7 @@ int crontab_place_write(const char *path, struct bytes before, struct bytes text
     AUTO_FREE char *real = realpath(path, NULL);
     int error = real ? replace(real, before, text) : errno;
     if (error == CHANGED)
-        return print_failure("%s was edited just now, and is left so; try again", path);
-    return error ? print_failure("%s cannot be changed and is as it was: %s", path, strerror(error))
+        return print_failure("%s changed during the import and was not modified; try again", path);
+    return error ? print_failure("cannot update %s, so it is unchanged: %s", path, strerror(error))
                  : COMMAND_DONE;
 }

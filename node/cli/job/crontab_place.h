@@ -1,4 +1,4 @@
-// crontab_place.h - where crontabs lie on a machine, what their place says of them, and how one is changed.
+// crontab_place.h - locates a machine's crontabs, checks whether cron reads them, and rewrites them safely.
 #ifndef NODE_CLI_JOB_CRONTAB_PLACE_H
 #define NODE_CLI_JOB_CRONTAB_PLACE_H
 
@@ -6,25 +6,26 @@
 #include "proto/bytes.h"
 
 #define CRONTAB_PLACE_SYSTEM "/etc/crontab"
-#define CRONTAB_PLACE_DROPS  "/etc/cron.d"
-#define CRONTAB_PLACE_OWN    "crontab -l" // as a path: one's own, in a spool that is closed to one
+#define CRONTAB_PLACE_CRON_D "/etc/cron.d"
+#define CRONTAB_PLACE_OWN    "crontab -l" // pseudo-path: the caller's crontab, via crontab(1)
 
 enum crontab_place_kind {
-    CRONTAB_PLACE_ELSEWHERE, // no daemon looks there
-    CRONTAB_PLACE_OF_SYSTEM, // its lines name users
-    CRONTAB_PLACE_OF_PERSON, // it is called like its user
+    CRONTAB_PLACE_ELSEWHERE, // not read by any cron daemon
+    CRONTAB_PLACE_OF_SYSTEM, // system crontab: each line names a user
+    CRONTAB_PLACE_OF_USER,   // user crontab: the file name is the user name
 };
 
-// Of a file; a folder counts like the files in it. `path` is from / on.
+// Classifies an absolute path. A directory is classified like the files in it.
 enum crontab_place_kind crontab_place_of(const char *path);
-// The folder in which this machine keeps the crontabs of persons; NULL: there is none.
+// Returns the directory that holds this machine's user crontabs, or NULL if there is none.
 const char *crontab_place_spool(void);
-// Why the daemon does not read this file, for who owns it or may write it; NULL: it does.
+// Returns the reason why the daemon ignores this file (its owner, mode, links or name), or NULL if the daemon
+// reads it.
 const char *crontab_place_why_ignored(const struct crontab_dialect *dialect, const char *path);
 
-// Both give a command_status, said on stderr. "-" is read from standard input. A file is replaced whole or
-// not at all, only while it holds `before`, and keeps owner, mode and attributes. All daemons but supercronic
-// notice that by themselves.
+// Read and replace a crontab. Both return a command_status and print errors to stderr. The path "-" reads
+// standard input. A file is replaced atomically, only if it still contains `before`, and keeps its owner,
+// mode and attributes. All daemons except supercronic reload it automatically.
 int crontab_place_read(const char *path, struct buffer *ret_text) WARN_UNUSED;
 int crontab_place_write(const char *path, struct bytes before, struct bytes text) WARN_UNUSED;
 

@@ -13,7 +13,7 @@
 static const struct range {
     const char *what;
     long low, high;
-    const char *names; // three letters each
+    const char *names; // concatenated three-letter names
 } RANGES[CRON_FIELD_COUNT] = {
     {"second", 0, 59, ""},
     {"minute", 0, 59, ""},
@@ -28,9 +28,9 @@ struct field {
     enum cron_field_kind kind;
     struct range range;
     const char *written;
-    uint64_t values; // bit n: the value n
-    bool is_whole;   // all there are
-    bool is_passed;  // has words of the daemon that are katydid's too, and no values
+    uint64_t values;  // bit n is set if the field matches value n
+    bool is_full;     // matches every value
+    bool is_verbatim; // uses syntax such as L or ~ that is passed through unparsed
     char text[CRONTAB_TIMES_FIELD_ROOM];
 };
 
@@ -39,9 +39,9 @@ static bool is(const struct field *field, enum crontab_dialect_kind kind)
     return field->dialect->kind == kind;
 }
 
-// ---- as the daemon reads a field ----
+// ---- parsing a field by the daemon's rules ----
 
-static bool take_number(const char **at, long *ret_number)
+static bool parse_number(const char **at, long *ret_number)
 {
     char *end;
     if (!isdigit((unsigned char)**at))
@@ -52,7 +52,7 @@ static bool take_number(const char **at, long *ret_number)
     return true;
 }
 
-static bool take_name(const struct field *field, const char **at, long *ret_number)
+static bool parse_name(const struct field *field, const char **at, long *ret_number)
 {
     for (long i = 0; field->range.names[3 * i]; i++) {
         if (strncasecmp(*at, &field->range.names[3 * i], 3) != 0)
@@ -66,9 +66,9 @@ static bool take_name(const struct field *field, const char **at, long *ret_numb
     return false;
 }
 
-static bool take_value(const struct field *field, const char **at, long *ret_number)
+static bool parse_value(const struct field *field, const char **at, long *ret_number)
 {
-    return (take_number(at, ret_number) || take_name(field, at, ret_number)) &&
+    return (parse_number(at, ret_number) || parse_name(field, at, ret_number)) &&
            (!isalnum((unsigned char)**at) || is(field, CRONTAB_DIALECT_BUSYBOX)) &&
            *ret_number >= field->range.low && *ret_number <= field->range.high;
 }
@@ -82,16 +82,16 @@ static void add_values(struct field *field, long first, long last, long step)
         field->values |= UINT64_C(1) << (value > field->range.high ? value - count : value);
 }
 
-static bool take_range(struct field *field, const char **at)
+static bool parse_range(struct field *field, const char **at)
 {
     long first = field->range.low, last = field->range.high, step = 1;
     if (**at == '*') {
         ++*at;
-    } else if (!take_value(field, at, &first)) {
+    } else if (!parse_value(field, at, &first)) {
         return false;
     } else if (**at == '-') {
         ++*at;
-        if (!take_value(field, at, &last))
+        if (!parse_value(field, at, &last))
             return false;
     } else if (**at != '/' || is(field, CRONTAB_DIALECT_BUSYBOX)) {
         last = first;
@@ -100,34 +100,35 @@ static bool take_range(struct field *field, const char **at)
     }
     if (**at == '/') {
         ++*at;
-        if (!take_number(at, &step) || !step)
+        if (!parse_number(at, &step) || !step)
             return false;
     }
     add_values(field, first, last, step);
     return true;
 }
 
-static uint64_t whole_of(const struct field *field)
+static uint64_t full_mask(const struct field *field)
 {
     long high = field->kind == CRON_FIELD_WEEKDAY ? 6 : field->range.high;
     return (UINT64_C(2) << high) - (UINT64_C(1) << field->range.low);
 }
 
-static bool take_list(struct field *field)
+static bool parse_list(struct field *field)
 {
     const char *at = field->written;
     for (;; at++) {
-        if (!take_range(field, &at))
+        if (!parse_range(field, &at))
             return false;
         if (*at != ',')
             break;
     }
     if (field->kind == CRON_FIELD_WEEKDAY && field->values >> 7)
         field->values = (field->values & 0x7f) | 1;
-    return !*at || is(field, CRONTAB_DIALECT_DEBIAN) || is(field, CRONTAB_DIALECT_BUSYBOX); // drop the rest
+    // They ignore the rest
+    return !*at || is(field, CRONTAB_DIALECT_DEBIAN) || is(field, CRONTAB_DIALECT_BUSYBOX);
 }
 
-// ---- as katydid is to read it ----
+// ---- converting to katydid's syntax ----
 
 static bool read_ours(const struct field *field, struct cron_field *ret, struct trigger_error *ret_error)
 {
@@ -163,7 +164,7 @@ static void spell_out(struct field *field)
     }
 }
 
-PRINTF_LIKE(3, 4) static int refuse(struct crontab_times *times, int outcome, const char *format, ...)
+PRINTF_LIKE(3, 4) static int fail(struct crontab_times *times, int outcome, const char *format, ...)
 {
     FORMAT_TEXT(times->why, format);
     return outcome;
@@ -173,12 +174,13 @@ static int explain_bad(const struct field *field, const char *our_reason, struct
 {
     if (is(field, CRONTAB_DIALECT_BUSYBOX) && field->kind == CRON_FIELD_WEEKDAY &&
         strchr(field->written, '7'))
-        return refuse(times, CRONTAB_TIMES_USELESS,
-                      "%s knows no weekday 7 and runs this on all; write 0 or *", field->dialect->daemon);
+        return fail(times, CRONTAB_TIMES_USELESS,
+                    "%s does not support weekday 7 and runs this every day; use 0 or *",
+                    field->dialect->daemon);
     if (our_reason)
-        return refuse(times, CRONTAB_TIMES_BAD, "%s", our_reason);
-    return refuse(times, CRONTAB_TIMES_BAD, "%s knows no %s `%.40s`, so the line never ran",
-                  field->dialect->daemon, field->range.what, field->written);
+        return fail(times, CRONTAB_TIMES_BAD, "%s", our_reason);
+    return fail(times, CRONTAB_TIMES_BAD, "%s rejects the %s `%.40s`, so the line never ran",
+                field->dialect->daemon, field->range.what, field->written);
 }
 
 static int read_field(struct field *field, struct crontab_times *times)
@@ -186,18 +188,18 @@ static int read_field(struct field *field, struct crontab_times *times)
     struct cron_field ours = {0};
     struct trigger_error error;
     bool is_known = read_ours(field, &ours, &error), fits = strlen(field->written) < sizeof field->text;
-    field->is_passed = is_known && fits && has_shared_words(field);
-    if (!field->is_passed && !take_list(field))
+    field->is_verbatim = is_known && fits && has_shared_words(field);
+    if (!field->is_verbatim && !parse_list(field))
         return explain_bad(field, is_known ? NULL : error.text, times);
-    if (!field->is_passed && !field->values)
-        return refuse(times, CRONTAB_TIMES_USELESS,
-                      "`%.40s` goes backwards and names no %s for %s, which never ran this line",
-                      field->written, field->range.what, field->dialect->daemon);
-    field->is_whole = field->values == whole_of(field);
+    if (!field->is_verbatim && !field->values)
+        return fail(times, CRONTAB_TIMES_USELESS,
+                    "the range `%.40s` goes backwards and matches no %s in %s, so the line never ran",
+                    field->written, field->range.what, field->dialect->daemon);
+    field->is_full = field->values == full_mask(field);
     if (field->kind == CRON_FIELD_DAY)
-        field->values &= ~UINT64_C(1); // busybox counts from a day 0
+        field->values &= ~UINT64_C(1); // busybox counts days from 0
     bool is_same = is_known && fits && ours.values == field->values && !strpbrk(field->written, "~#");
-    if (field->is_passed || is_same)
+    if (field->is_verbatim || is_same)
         snprintf(field->text, sizeof field->text, "%s", field->written);
     else
         spell_out(field);
@@ -209,20 +211,21 @@ static int read_field(struct field *field, struct crontab_times *times)
 static bool is_either_enough(const struct field *day, const struct field *weekday)
 {
     if (is(day, CRONTAB_DIALECT_BUSYBOX))
-        return !day->is_whole && !weekday->is_whole;
+        return !day->is_full && !weekday->is_full;
     if (is(day, CRONTAB_DIALECT_SUPERCRONIC))
         return day->written[strspn(day->written, "*?")] && weekday->written[strspn(weekday->written, "*?")];
     return day->written[0] != '*' && weekday->written[0] != '*';
 }
 
-// For katydid either is enough when neither has a star.
+// Adjusts the two day fields so that katydid combines them as the daemon does. katydid matches either field
+// (OR) if neither has a star, and both (AND) otherwise.
 static void join_days(struct field *day, struct field *weekday)
 {
     bool day_has_star = strpbrk(day->text, "*?"), weekday_has_star = strpbrk(weekday->text, "*?");
     if (is_either_enough(day, weekday)) {
-        if (day_has_star && !day->is_passed)
+        if (day_has_star && !day->is_verbatim)
             spell_out(day);
-        if (weekday_has_star && !weekday->is_passed)
+        if (weekday_has_star && !weekday->is_verbatim)
             spell_out(weekday);
     } else if (!day_has_star && !weekday_has_star) {
         char text[sizeof weekday->text];
@@ -231,7 +234,7 @@ static void join_days(struct field *day, struct field *weekday)
     }
 }
 
-// ---- all of them ----
+// ---- the complete expression ----
 
 static struct field new_field(const struct crontab_dialect *dialect, size_t kind, const char *written)
 {
@@ -243,7 +246,7 @@ static struct field new_field(const struct crontab_dialect *dialect, size_t kind
     return field;
 }
 
-static int put_together(const struct field *fields, size_t count, struct crontab_times *times)
+static int join_fields(const struct field *fields, size_t count, struct crontab_times *times)
 {
     struct phrase phrase;
     struct trigger_error error;
@@ -253,10 +256,10 @@ static int put_together(const struct field *fields, size_t count, struct crontab
         phrase_add(&phrase, "%s%s", i ? " " : "", fields[i].text);
         times->is_reworded |= strcmp(fields[i].text, fields[i].written) != 0;
     }
-    times->index = count - 3; // each field is fine by itself, so it is the days
+    times->index = count - 3; // each field is valid, so only the day can be at fault
     return cron_parse(times->expression, "", &cron, &error)
                ? 0
-               : refuse(times, CRONTAB_TIMES_USELESS, "%s", error.text);
+               : fail(times, CRONTAB_TIMES_USELESS, "%s", error.text);
 }
 
 int crontab_times_read(const struct crontab_dialect *dialect, const char *const *written, size_t count,
@@ -275,5 +278,5 @@ int crontab_times_read(const struct crontab_dialect *dialect, const char *const 
     if (worst)
         return worst;
     join_days(&fields[count - 3], &fields[count - 1]);
-    return put_together(fields, count, ret);
+    return join_fields(fields, count, ret);
 }

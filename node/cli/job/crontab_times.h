@@ -1,38 +1,40 @@
-// crontab_times.h - the time fields of a crontab line as a daemon reads them, said as a cron expression.
+// crontab_times.h - converts the time fields of a crontab line to a cron expression with the same meaning in
+// katydid.
 //
-// The fields stay as they are written where katydid reads the same in them; else the values are spelt out.
+// A field is kept as written if katydid interprets it like the cron daemon does. Otherwise its values are
+// listed explicitly.
 //
 //                      debian             cronie, bsd     busybox             supercronic
-//   22-2               nothing            nothing         around the end      nothing
-//   5/10               refused            refused         5                   from 5 on
-//   0~59, 1#2          the first number   ~ is drawn      the first number    L, W and # are known
+//   22-2               no values          no values       wraps around        no values
+//   5/10               rejected           rejected        5                   5-59/10
+//   0~59, 1#2          the first number   ~ is random     the first number    supports L, W and #
 //   */2 in days        odd days           odd days        even days           odd days
 //   either day field   unless one begins with *           if both or neither  unless one is * or ?
-//   is enough                                             leave out a day
+//   may match                                             exclude a day
 #ifndef NODE_CLI_JOB_CRONTAB_TIMES_H
 #define NODE_CLI_JOB_CRONTAB_TIMES_H
 
 #include "node/cli/job/crontab_dialect.h"
 
 enum {
-    CRONTAB_TIMES_FIELD_ROOM = 192, // sixty values, one by one
+    CRONTAB_TIMES_FIELD_ROOM = 192, // enough to list 60 values
     CRONTAB_TIMES_WHY_ROOM = 256,
 };
 
 enum crontab_times_outcome {
-    CRONTAB_TIMES_BAD = 1, // the daemon refuses them
-    CRONTAB_TIMES_USELESS, // it takes them, and they are never due, or not as anybody meant
+    CRONTAB_TIMES_BAD = 1, // the daemon rejects the fields
+    CRONTAB_TIMES_USELESS, // accepted, but never due or clearly not as intended
 };
 
 struct crontab_times {
     char expression[6 * CRONTAB_TIMES_FIELD_ROOM];
-    bool is_reworded; // katydid would read the fields otherwise
-    // Where it is not 0 that was returned:
-    size_t index; // of the field
+    bool is_reworded; // the fields were rewritten to keep their meaning
+    // Set only on failure:
+    size_t index; // index of the offending field
     char why[CRONTAB_TIMES_WHY_ROOM];
 };
 
-// Five fields, or six with the second first.
+// Converts five fields, or six with seconds first. Returns 0 or a crontab_times_outcome.
 int crontab_times_read(const struct crontab_dialect *dialect, const char *const *written, size_t count,
                        struct crontab_times *ret) WARN_UNUSED;
 

@@ -10,12 +10,12 @@ struct lines {
     size_t count;
 };
 
-// Returns what there was no room for.
+// Splits up to DIFF_LINE_COUNT_MAX lines off `text`. Returns the remaining text.
 static struct bytes split(struct bytes text, struct lines *ret)
 {
     ret->count = 0;
     while (text.size && ret->count < DIFF_LINE_COUNT_MAX) {
-        struct bytes line = wording_take_raw_line(&text);
+        struct bytes line = wording_next_raw_line(&text);
         ret->items[ret->count++] = bytes_of(line.data, line.size - (line.data[line.size - 1] == '\n'));
     }
     return text;
@@ -23,17 +23,18 @@ static struct bytes split(struct bytes text, struct lines *ret)
 
 static void print_one(char sign, struct bytes line, FILE *out)
 {
-    CLEANUP(buffer_deinit) struct buffer harmless = {0};
+    CLEANUP(buffer_deinit) struct buffer escaped = {0};
     enum terminal_colour colour = sign == '-' ? TERMINAL_RED : TERMINAL_GREEN;
     if (!terminal_has_colour(out))
         colour = TERMINAL_PLAIN;
-    terminal_escape(line, TERMINAL_ONE_LINE, &harmless);
-    fprintf(out, "  %s%c %.*s%s\n", terminal_start(colour), sign, (int)harmless.size,
-            harmless.data ? (const char *)harmless.data : "", terminal_reset(colour));
+    terminal_escape(line, TERMINAL_ONE_LINE, &escaped);
+    fprintf(out, "  %s%c %.*s%s\n", terminal_start(colour), sign, (int)escaped.size,
+            escaped.data ? (const char *)escaped.data : "", terminal_reset(colour));
 }
 
-// length[i][j]: lines shared by what is left of `before` from i and of `after` from j.
-static uint16_t *measure(const struct lines *before, const struct lines *after)
+// Returns a table, which the caller frees, where [i][j] is the length of the longest common subsequence of
+// `before` from line i and `after` from line j.
+static uint16_t *lcs_table(const struct lines *before, const struct lines *after)
 {
     size_t width = after->count + 1;
     uint16_t *length = base_alloc((before->count + 1) * width, sizeof *length);
@@ -50,7 +51,7 @@ static uint16_t *measure(const struct lines *before, const struct lines *after)
 
 static void print_lines(const struct lines *old, const struct lines *new, FILE *out)
 {
-    uint16_t *length = measure(old, new);
+    uint16_t *length = lcs_table(old, new);
     size_t width = new->count + 1, i = 0, j = 0;
     while (i < old->count || j < new->count) {
         if (i < old->count && j < new->count &&bytes_equal(old->items[i], new->items[j])) {

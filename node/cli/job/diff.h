@@ -1,8 +1,8 @@
-// diff.h - which lines two texts do not share.
+// diff.h - a line-based diff of two texts.
 //
-// Source: the longest common subsequence by dynamic programming (Wagner & Fischer 1974); its cost is
-// square, so long texts are compared DIFF_LINE_COUNT_MAX lines at a time. Then more may be shown than has
-// changed, never less.
+// Computes the longest common subsequence by dynamic programming (Wagner & Fischer 1974). The cost is
+// quadratic, so long texts are compared DIFF_LINE_COUNT_MAX lines at a time. This may show unchanged lines as
+// changed, but never hides a change.
 #ifndef NODE_CLI_JOB_DIFF_H
 #define NODE_CLI_JOB_DIFF_H
 
@@ -14,7 +14,7 @@ enum {
     DIFF_LINE_COUNT_MAX = 1000,
 };
 
-// Prints "- old" and "+ new" lines, made harmless, in the order of the texts; unchanged lines are left out.
+// Prints "- old" and "+ new" lines in order, with control characters escaped. Unchanged lines are omitted.
 void diff_print(struct bytes before, struct bytes after, FILE *out);
 
 #endif

@@ -27,10 +27,10 @@ bool job_change_is_signed(const struct definition *definition, const struct defi
     definition_set_version(&same, base);
     definition_encode(&same, &encoded);
     bool is_equal = bytes_equal(buffer_view(&encoded), body);
-    return is_equal || job_change_is_none(definition, base); // another encoder may say the same otherwise
+    return is_equal || job_change_is_none(definition, base); // encodings may differ by version
 }
 
-void job_change_begin(struct definition *definition, uint64_t life, uint64_t stamp)
+void job_change_set_first(struct definition *definition, uint64_t life, uint64_t stamp)
 {
     definition->life = life;
     definition->version = 1;
@@ -47,7 +47,7 @@ static bool tries_more(const struct definition *definition, const struct definit
            (definition->on_lost == DEFINITION_ON_LOST_RERUN && before->on_lost != DEFINITION_ON_LOST_RERUN);
 }
 
-void job_change_follow(struct definition *definition, const struct job_change_base *base, uint64_t stamp)
+void job_change_set_next(struct definition *definition, const struct job_change_base *base, uint64_t stamp)
 {
     const struct definition *before = base->definition;
     struct hash wanted = definition_schedule(definition), present = definition_schedule(before);

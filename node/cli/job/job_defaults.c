@@ -12,10 +12,10 @@ enum {
     KEY_ROOM = 32,
 };
 
-// A key of a job with all lines of its value, or any other line.
+// A block of YAML text: either a job key with all lines of its value, or a single other line.
 struct block {
     struct bytes text;
-    char key[KEY_ROOM]; // "": it is none
+    char key[KEY_ROOM]; // empty if the block is not a job key
     bool is_default;
 };
 
@@ -25,7 +25,7 @@ struct blocks {
     size_t job_count;
 };
 
-// Of a line that says something; else 0.
+// Returns the indentation of a line, or 0 for a blank line or a comment.
 static size_t indent_of(struct bytes line)
 {
     size_t count = 0;
@@ -49,8 +49,9 @@ static void add_line(struct blocks *blocks, struct bytes line)
     *APPEND(blocks->items, blocks->count, blocks->capacity) = block;
 }
 
-// The value that more than half have, if any does. Source: Boyer and Moore's majority vote.
-static struct bytes elect(const struct blocks *blocks, const char *key)
+// Returns the majority value of `key`, or an arbitrary one if there is no majority. Source: Boyer and Moore's
+// majority vote.
+static struct bytes find_majority(const struct blocks *blocks, const char *key)
 {
     struct bytes candidate = {0};
     size_t lead = 0;
@@ -74,27 +75,28 @@ static bool is_common(const struct blocks *blocks, const char *key, struct bytes
     return having == blocks->job_count && same >= 2 && 2 * same > having;
 }
 
-static void take_default(struct blocks *blocks, const char *key, struct buffer *defaults)
+static void extract_default(struct blocks *blocks, const char *key, struct buffer *defaults)
 {
-    struct bytes text = elect(blocks, key);
+    struct bytes text = find_majority(blocks, key);
     if (!job_schema_may_be_default(key) || !is_common(blocks, key, text))
         return;
     for (size_t i = 0; i < blocks->count; i++)
         blocks->items[i].is_default |= bytes_equal(blocks->items[i].text, text);
     while (text.size) {
-        struct bytes line = wording_take_raw_line(&text);
+        struct bytes line = wording_next_raw_line(&text);
         buffer_add(defaults, line.data + NAME_INDENT, line.size - NAME_INDENT);
     }
 }
 
-// What all have the first job has.
-static void take_defaults(struct blocks *blocks, struct buffer *defaults)
+// Moves common values to `defaults`. Only the first job's keys are tried, because a default must appear in
+// every job.
+static void extract_defaults(struct blocks *blocks, struct buffer *defaults)
 {
     size_t i = 0;
     while (i < blocks->count && !blocks->items[i].key[0])
         i++;
     for (; i < blocks->count && blocks->items[i].key[0]; i++)
-        take_default(blocks, blocks->items[i].key, defaults);
+        extract_default(blocks, blocks->items[i].key, defaults);
 }
 
 void job_defaults_print_file(struct bytes jobs, struct buffer *out)
@@ -102,8 +104,8 @@ void job_defaults_print_file(struct bytes jobs, struct buffer *out)
     struct blocks blocks = {0};
     CLEANUP(buffer_deinit) struct buffer defaults = {0};
     while (jobs.size)
-        add_line(&blocks, wording_take_raw_line(&jobs));
-    take_defaults(&blocks, &defaults);
+        add_line(&blocks, wording_next_raw_line(&jobs));
+    extract_defaults(&blocks, &defaults);
     buffer_add_text(out, defaults.size ? "katydid: 1\ndefaults:\n" : "katydid: 1\n");
     buffer_add(out, defaults.data, defaults.size);
     buffer_add_text(out, blocks.job_count ? "jobs:\n" : "jobs: {}\n");

@@ -57,7 +57,7 @@ static bool read_word(struct job_reading *reading, const char *choices, const st
     for (*ret_index = 0; word_at(choices, *ret_index).text[0]; ++*ret_index)
         if (strcmp(text, word_at(choices, *ret_index).text) == 0)
             return true;
-    return job_reading_refuse(reading, node, "`%.40s`: expected one of %s", text, choices);
+    return job_reading_fail(reading, node, "`%.40s`: expected one of %s", text, choices);
 }
 
 static bool read_words(struct job_reading *reading, const char *choices, const struct job_file_node *node,
@@ -70,7 +70,7 @@ static bool read_words(struct job_reading *reading, const char *choices, const s
             return false;
         *ret_bits |= 1u << index;
     }
-    return *ret_bits || job_reading_refuse(reading, node, "the list is empty");
+    return *ret_bits || job_reading_fail(reading, node, "the list is empty");
 }
 
 static bool read_span(struct job_reading *reading, const struct job_field *field, const char *choices,
@@ -82,8 +82,7 @@ static bool read_span(struct job_reading *reading, const struct job_field *field
         return true;
     duration_print(field->max, max);
     return job_value_duration(&reading->value, node, ret_ms) &&
-           (*ret_ms <= field->max ||
-            job_reading_refuse(reading, node, "`%.40s`: at most %s", node->text, max));
+           (*ret_ms <= field->max || job_reading_fail(reading, node, "`%.40s`: at most %s", node->text, max));
 }
 
 static bool read_text(struct job_reading *reading, const struct job_field *field,
@@ -95,12 +94,12 @@ static bool read_text(struct job_reading *reading, const struct job_field *field
                         field->kind == JOB_FIELD_TEXT ? field->max : LIMIT_TEXT_SIZE_MAX, &text))
         return false;
     if (field->kind == JOB_FIELD_PATH && text[0] != '/')
-        return job_reading_refuse(reading, node, "`%.60s`: expected an absolute path", text);
+        return job_reading_fail(reading, node, "`%.60s`: expected an absolute path", text);
     if (field->kind == JOB_FIELD_LIST && !number_list_parse(text, (unsigned)field->max, &list))
-        return job_reading_refuse(reading, node, "`%.40s`: expected numbers from 0 to %u, like 0-1,3", text,
-                                  (unsigned)field->max);
+        return job_reading_fail(reading, node, "`%.40s`: expected numbers from 0 to %u, like 0-1,3", text,
+                                (unsigned)field->max);
     if (field->kind == JOB_FIELD_USER && !name_is_user(bytes_of_text(text)))
-        return job_reading_refuse(reading, node, "`%.70s` is not a valid user name", text);
+        return job_reading_fail(reading, node, "`%.70s` is not a valid user name", text);
     if (field->kind == JOB_FIELD_USER)
         memcpy(member, text, strlen(text) + 1);
     else
@@ -120,8 +119,8 @@ static bool read_pattern(struct job_reading *reading, const struct job_file_node
     size_t space_size = slash ? (size_t)(slash - text) : 0, name_size = strlen(name);
     if (name_size == 0 || name_size > LIMIT_NAME_SIZE_MAX || strspn(name, ALLOWED) != name_size ||
         (slash && (space_size == 0 || strspn(text, ALLOWED) != space_size)))
-        return job_reading_refuse(reading, node, "`%.70s`: expected a name like deploy, usb/* or backup-?",
-                                  text);
+        return job_reading_fail(reading, node, "`%.70s`: expected a name like deploy, usb/* or backup-?",
+                                text);
     *ret_pattern =
         slash || strcmp(text, "*") == 0 ? text : wording_format(reading->value.arena, "main/%s", name);
     return true;
@@ -131,15 +130,15 @@ static bool read_patterns(struct job_reading *reading, const struct job_file_nod
 {
     size_t count = node->kind == JOB_FILE_LIST ? node->count : 1;
     if (count == 0 || count > LIMIT_UPSTREAM_COUNT_MAX)
-        return job_reading_refuse(reading, node, "expected 1 to %d jobs", LIMIT_UPSTREAM_COUNT_MAX);
-    const char **jobs = arena_take(reading->value.arena, count, sizeof *jobs);
+        return job_reading_fail(reading, node, "expected 1 to %d jobs", LIMIT_UPSTREAM_COUNT_MAX);
+    const char **jobs = arena_alloc(reading->value.arena, count, sizeof *jobs);
     for (size_t i = 0; i < count; i++) {
         const struct job_file_node *job = job_file_item(node, i);
         if (!read_pattern(reading, job, &jobs[i]))
             return false;
         for (size_t k = 0; k < i; k++)
             if (strcmp(jobs[k], jobs[i]) == 0)
-                return job_reading_refuse(reading, job, "`%s` is listed twice", job->text);
+                return job_reading_fail(reading, job, "`%s` is listed twice", job->text);
     }
     reading->trigger->jobs = jobs;
     reading->trigger->job_count = count;
@@ -151,8 +150,8 @@ static bool read_instants(struct job_reading *reading, const struct job_file_nod
 {
     size_t count = node->kind == JOB_FILE_LIST ? node->count : 1, kept = 0;
     if (count == 0 || count > LIMIT_INSTANT_COUNT_MAX)
-        return job_reading_refuse(reading, node, "expected 1 to %d times", LIMIT_INSTANT_COUNT_MAX);
-    int64_t *instants = arena_take(reading->value.arena, count, sizeof *instants), at_ms;
+        return job_reading_fail(reading, node, "expected 1 to %d times", LIMIT_INSTANT_COUNT_MAX);
+    int64_t *instants = arena_alloc(reading->value.arena, count, sizeof *instants), at_ms;
     for (size_t i = 0; i < count; i++) {
         size_t position = 0;
         if (!job_reading_instant(reading, job_file_item(node, i), &at_ms))
@@ -173,20 +172,20 @@ static bool read_arguments(struct job_reading *reading, const struct job_file_no
 {
     struct definition *definition = reading->definition;
     if (node->kind == JOB_FILE_SCALAR)
-        return job_reading_refuse(reading, node,
-                                  "expected a list like [ls, -l]; use `shell` for a shell command line");
+        return job_reading_fail(reading, node,
+                                "expected a list like [ls, -l]; use `shell` for a shell command line");
     return job_value_texts(&reading->value, node, LIMIT_ARGUMENT_COUNT_MAX, &definition->argv,
                            &definition->argument_count) &&
-           (definition->argv[0][0] || job_reading_refuse(reading, node, "the command is empty"));
+           (definition->argv[0][0] || job_reading_fail(reading, node, "the command is empty"));
 }
 
 static bool read_excluded_node(struct job_reading *reading, const struct job_file_node *node)
 {
     struct definition *definition = reading->definition;
-    char *name = arena_take(reading->value.arena, NAME_ROOM, 1);
+    char *name = arena_alloc(reading->value.arena, NAME_ROOM, 1);
     if (definition->not_node_count == LIMIT_NOT_NODE_COUNT_MAX)
-        return job_reading_refuse(reading, node, "more than %d nodes; select nodes by label with `where`",
-                                  LIMIT_NOT_NODE_COUNT_MAX);
+        return job_reading_fail(reading, node, "more than %d nodes; select nodes by label with `where`",
+                                LIMIT_NOT_NODE_COUNT_MAX);
     definition->not_nodes = job_file_extend(reading->value.arena, definition->not_nodes,
                                             &definition->not_node_count, &name, sizeof name);
     return job_value_name(&reading->value, node, name);
@@ -201,8 +200,7 @@ static bool read_condition(struct job_reading *reading, enum conditions_kind kin
         return false;
     const char *why = conditions_parse(kind, node->text, &item);
     if (why)
-        return job_reading_refuse(reading, node, "`%s=%.40s`: %s", conditions_keys[kind - 1], node->text,
-                                  why);
+        return job_reading_fail(reading, node, "`%s=%.40s`: %s", conditions_keys[kind - 1], node->text, why);
     when->items = job_file_extend(reading->value.arena, when->items, &when->count, &item, sizeof item);
     return true;
 }
@@ -213,16 +211,16 @@ static bool read_resources(struct job_reading *reading, const struct job_file_no
     if (!job_value_is(&reading->value, node, JOB_FILE_MAP, "a map like {gpu: 1, cpu: 0.5, memory: 64M}"))
         return false;
     if (node->count > RESOURCES_COUNT_MAX)
-        return job_reading_refuse(reading, node, "more than %d resources", RESOURCES_COUNT_MAX);
-    struct resources_item *items = arena_take(reading->value.arena, node->count + 1, sizeof *items);
+        return job_reading_fail(reading, node, "more than %d resources", RESOURCES_COUNT_MAX);
+    struct resources_item *items = arena_alloc(reading->value.arena, node->count + 1, sizeof *items);
     for (size_t i = 0; i < node->count; i++) {
         const struct job_file_entry *entry = &node->entries[i];
         if (!job_value_is(&reading->value, entry->value, JOB_FILE_SCALAR, "an amount"))
             return false;
         const char *why = resources_parse(entry->key, entry->value->text, &items[i]);
         if (why)
-            return job_reading_refuse(reading, entry->value, "`%.40s=%.40s`: %s", entry->key,
-                                      entry->value->text, why);
+            return job_reading_fail(reading, entry->value, "`%.40s=%.40s`: %s", entry->key,
+                                    entry->value->text, why);
     }
     *ret = (struct resources){items, node->count};
     return true;
@@ -338,7 +336,7 @@ static void print_condition(struct buffer *out, const struct conditions *when, e
 
 static void print_list(struct buffer *out, const struct job_field *field, const void *record)
 {
-    const struct definition *definition = record; // the kind says which of the two the record is
+    const struct definition *definition = record; // the field kind decides which pointer is valid
     const struct definition_trigger *trigger = record;
     if (field->kind == JOB_FIELD_PATTERNS)
         yaml_writer_values(out, trigger->jobs, trigger->job_count);

@@ -1,9 +1,9 @@
-// job_file.h - YAML as a tree of texts that remember where they stood.
+// job_file.h - parses YAML into a tree of strings with source positions.
 //
-// Reads the subset that job files need: maps, lists and scalars, every scalar a text (a schema decides
-// what it means: no Norway problem, no octal surprise). Anchors, aliases, tags, several documents and
-// duplicate keys are refused. Bounds: LIMIT_JOB_FILE_SIZE_MAX bytes, LIMIT_JOB_FILE_DEPTH_MAX deep,
-// JOB_FILE_NODE_COUNT_MAX values. The command line builds the same tree from its options, with line 0.
+// Supports the subset that job files need: maps, lists and scalars. Every scalar is a string that the schema
+// interprets, so `no` does not become a boolean nor `010` octal. Anchors, aliases, tags, multiple documents
+// and duplicate keys are rejected. Limits: LIMIT_JOB_FILE_SIZE_MAX bytes, LIMIT_JOB_FILE_DEPTH_MAX levels and
+// JOB_FILE_NODE_COUNT_MAX values. The command line builds the same tree from its options, with line number 0.
 #ifndef NODE_CLI_JOB_JOB_FILE_H
 #define NODE_CLI_JOB_JOB_FILE_H
 
@@ -21,38 +21,38 @@ enum job_file_kind {
     JOB_FILE_MAP,
 };
 
-struct job_file_place {
-    size_t line, column; // from 1; 0: not from a file
+struct job_file_position {
+    size_t line, column; // starting at 1, or 0 if not from a file
 };
 
-struct job_file_entry { // of a map
+struct job_file_entry { // one key and value of a map
     const char *key;
-    struct job_file_place place;
+    struct job_file_position place;
     struct job_file_node *value;
 };
 
 struct job_file_node {
     enum job_file_kind kind;
-    struct job_file_place place; // of the text itself, behind an opening quote
-    const char *text;            // scalar
+    struct job_file_position place; // start of the value, after any opening quote
+    const char *text;               // scalar
     union {
         struct job_file_node **items;   // list
-        struct job_file_entry *entries; // map, in the order of the file
+        struct job_file_entry *entries; // map, in file order
     };
-    size_t count; // of items or entries
+    size_t count; // number of items or entries
 };
 
 struct job_file_error {
-    struct job_file_place place;
-    const char *key; // of the job, where a schema knows it; else NULL
+    struct job_file_position place;
+    const char *key; // job key that caused the error, or NULL if unknown
     char text[JOB_FILE_TEXT_ROOM];
 };
 
-// Everything lives in `arena`. False with the error filled.
+// Parses `text` into a tree allocated in `arena`. Returns false and fills *ret_error on failure.
 bool job_file_parse(struct bytes text, struct arena *arena, struct job_file_node **ret_root,
                     struct job_file_error *ret_error) WARN_UNUSED;
 
-// Building by hand; `text` is borrowed. The tree must be built with the arena it was begun with.
+// These functions build a tree directly. `text` is borrowed. All nodes of a tree must use the same arena.
 struct job_file_node *job_file_scalar(struct arena *arena, const char *text);
 struct job_file_node *job_file_list(struct arena *arena);
 struct job_file_node *job_file_map(struct arena *arena);
@@ -60,7 +60,7 @@ void job_file_append(struct arena *arena, struct job_file_node *list, struct job
 void job_file_set(struct arena *arena, struct job_file_node *map, const char *key,
                   struct job_file_node *value);
 
-// The value under a key, or NULL.
+// Returns the value of `key` in `map`, or NULL if there is none.
 const struct job_file_node *job_file_find(const struct job_file_node *map, const char *key);
 
 // Returns the item at `index` of a list, or NULL past the last. Any other node counts as a list of itself.
@@ -70,7 +70,7 @@ const struct job_file_node *job_file_item(const struct job_file_node *node, size
 void *job_file_extend(struct arena *arena, const void *items, size_t *count, const void *item, size_t size);
 
 // Fills an error and returns false.
-bool job_file_refuse(struct job_file_error *ret_error, struct job_file_place place, const char *format, ...)
+bool job_file_fail(struct job_file_error *ret_error, struct job_file_position place, const char *format, ...)
     PRINTF_LIKE(3, 4);
 
 #endif

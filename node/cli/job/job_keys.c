@@ -16,19 +16,19 @@ static bool check_zone(struct job_reading *reading, const struct job_file_node *
     char why[ZONE_FILE_WHY_ROOM];
     reading->job->has_zone = true;
     return strcmp(node->text, "local") == 0 || zone_file_open(node->text, &reading->zone, why) ||
-           job_reading_refuse(reading, node, "`%.60s`: %s", node->text, why);
+           job_reading_fail(reading, node, "`%.60s`: %s", node->text, why);
 }
 
 static bool check_not_after(struct job_reading *reading, const struct job_file_node *node)
 {
     return reading->definition->not_after_ms >= reading->definition->not_before_ms ||
-           job_reading_refuse(reading, node, "this time is before `not_before`, so the job would never run");
+           job_reading_fail(reading, node, "this time is before `not_before`, so the job would never run");
 }
 
 static bool check_output_pattern(struct job_reading *reading, const struct job_file_node *node)
 {
     return !strchr(node->text, '\n') ||
-           job_reading_refuse(reading, node, "output is searched line by line; use text with no line break");
+           job_reading_fail(reading, node, "output is searched line by line; use text with no line break");
 }
 
 static void print_shell(struct buffer *out, const void *record)
@@ -60,7 +60,7 @@ static bool read_growth(struct job_reading *reading, const struct job_file_node 
     return definition->retry_is_linear ||
            job_value_milli(&reading->value, node, GROWTH_MILLI_MIN, GROWTH_MILLI_MAX,
                            &definition->retry_growth_milli) ||
-           job_reading_refuse(reading, node, "expected linear, or a factor from 1 to 100 like 2 or 1.5");
+           job_reading_fail(reading, node, "expected linear, or a factor from 1 to 100 like 2 or 1.5");
 }
 
 static void print_growth(struct buffer *out, const void *record)
@@ -441,7 +441,7 @@ const struct command_option *job_keys_option(size_t index)
 
 static struct job_file_node *copy_node(const struct job_file_node *node, struct arena *arena)
 {
-    return memcpy(arena_take(arena, 1, sizeof *node), node, sizeof *node);
+    return memcpy(arena_alloc(arena, 1, sizeof *node), node, sizeof *node);
 }
 
 struct job_file_node *job_keys_expand(const struct job_key *key, const struct job_file_node *node,

@@ -11,12 +11,12 @@
 #include "node/cli/job/job_field.h"
 
 enum job_key_flag {
-    // On the first row of a key.
+    // Flags for the first row of a key:
     JOB_KEY_PER_JOB = 1,  // not allowed under `defaults:`; implied for triggers
     JOB_KEY_REPEATS = 2,  // accepts a list of values
     JOB_KEY_SHORT = 4,    // printed as a plain value if only the main subkey is set
     JOB_KEY_REPLACES = 8, // in `set`, its main option alone replaces the whole map
-    // On any row.
+    // Flags for any row:
     JOB_KEY_REQUIRED = 16,       // the map must have this subkey
     JOB_KEY_STORES_DEFAULT = 32, // if the subkey is missing, option.default_text is read in its place
     JOB_KEY_PRINTS_DEFAULT = 64, // printed even if it has the default value

@@ -10,21 +10,21 @@ struct job_reading {
     struct job_value value;
     const struct job_schema_context *context;
     struct job_schema_job *job;
-    struct definition *definition;       // of the job
-    struct definition_trigger *triggers; // of the job
+    struct definition *definition;       // the job's definition
+    struct definition_trigger *triggers; // the job's triggers
     struct definition_trigger *trigger;  // the one being read; NULL while the key is not a trigger
-    struct job_file_place trigger_places[LIMIT_TRIGGER_COUNT_MAX];
-    struct zone_file zone; // the definition's, for times without an offset
-    bool has_spread;       // somebody wrote it
+    struct job_file_position trigger_places[LIMIT_TRIGGER_COUNT_MAX];
+    struct zone_file zone; // the job's time zone, for times without an offset
+    bool has_spread;       // the `spread` key was given explicitly
 };
 
 // Stores the meaning of `node` in the definition. Returns false with the error filled in if it is invalid.
 typedef bool job_reading_key(struct job_reading *reading, const struct job_file_node *node);
 
-// Fills the error with what is wrong at the node, and returns false.
-bool job_reading_refuse(struct job_reading *reading, const struct job_file_node *node, const char *format,
-                        ...) PRINTF_LIKE(3, 4);
-// A point in time; without an offset it is local to the job's zone.
+// Records an error at the position of `node`. Always returns false.
+bool job_reading_fail(struct job_reading *reading, const struct job_file_node *node, const char *format, ...)
+    PRINTF_LIKE(3, 4);
+// Parses a point in time. A time without an offset is interpreted in the job's time zone.
 bool job_reading_instant(struct job_reading *reading, const struct job_file_node *node, int64_t *ret_ms);
 
 #endif

@@ -34,11 +34,11 @@ static bool read_nested(struct job_reading *reading, const struct job_key *key,
     for (const struct job_key *row = first; row < end; row++) {
         const struct job_file_node *node = job_file_find(map, row->subkey);
         if (!node && row->flags & JOB_KEY_REQUIRED)
-            return job_reading_refuse(reading, map, "`%s` is missing", row->subkey);
+            return job_reading_fail(reading, map, "`%s` is missing", row->subkey);
         if (!node && row->flags & JOB_KEY_STORES_DEFAULT)
             node = job_file_scalar(reading->value.arena, row->option.default_text);
         if (!node && row->field->kind == JOB_FIELD_WORDS)
-            reading->trigger->changes = (uint32_t)row->field->max; // all of them
+            reading->trigger->changes = (uint32_t)row->field->max; // default to all choices
         if (node && !read_row(reading, row, node))
             return false;
     }
@@ -50,7 +50,7 @@ static bool read_value(struct job_reading *reading, const struct job_key *key,
 {
     size_t index = reading->definition->trigger_count;
     if (key->trigger && index == LIMIT_TRIGGER_COUNT_MAX)
-        return job_reading_refuse(reading, node, "more than %d triggers", LIMIT_TRIGGER_COUNT_MAX);
+        return job_reading_fail(reading, node, "more than %d triggers", LIMIT_TRIGGER_COUNT_MAX);
     reading->trigger = key->trigger ? &reading->triggers[index] : NULL;
     if (key->trigger) {
         *reading->trigger = (struct definition_trigger){.kind = key->trigger};
@@ -78,12 +78,12 @@ static bool read_key(struct job_reading *reading, const struct job_key *key, con
     for (size_t i = 0; job_file_item(node, i); i++)
         if (!read_value(reading, key, job_file_item(node, i)))
             return false;
-    return job_file_item(node, 0) || job_reading_refuse(reading, node, "the list is empty");
+    return job_file_item(node, 0) || job_reading_fail(reading, node, "the list is empty");
 }
 
 static bool read_keys(struct job_reading *reading, const struct job_file_node *map)
 {
-    const struct job_key *zone = job_keys_find("zone"); // first, because times depend on it
+    const struct job_key *zone = job_keys_find("zone"); // read first, because times depend on it
     if (!read_key(reading, zone, map))
         return false;
     for (const struct job_key *key = job_keys; key->name; key = job_keys_next(key))
@@ -117,9 +117,9 @@ static bool check_triggers(struct job_reading *reading, const struct job_file_no
     struct preview preview;
     struct preview_error error;
     if (reading->definition->trigger_count == 0)
-        return job_reading_refuse(
+        return job_reading_fail(
             reading, map,
-            "no trigger: say when with cron, daily, weekly, every, at, event, file, after, boot or member");
+            "no trigger: add one of cron, daily, weekly, every, at, event, file, after, boot or member");
     int outcome = preview_open_definition(reading->definition, NULL, &preview, &error);
     if (outcome == 0) {
         preview_close(&preview);
@@ -129,57 +129,58 @@ static bool check_triggers(struct job_reading *reading, const struct job_file_no
     while (key->trigger != reading->triggers[error.index].kind)
         key++;
     reading->value.error->key = key->name;
-    return job_trigger_refuse(reading, reading->trigger_places[error.index], &error.error);
+    return job_trigger_fail(reading, reading->trigger_places[error.index], &error.error);
 }
 
-// More than all this can take in a record. Recursion ends: the depth of a file is bounded.
-static size_t weight_of(const struct job_file_node *node)
+// Returns an upper bound on the encoded size of `node`. The recursion is limited by the maximum nesting depth
+// of a file.
+static size_t size_bound(const struct job_file_node *node)
 {
-    size_t weight = 2 * NAME_ROOM; // a value may be given a namespace
+    size_t size = 2 * NAME_ROOM; // allows for a namespace prefix on the value
     if (!node || node->kind == JOB_FILE_SCALAR)
-        return node ? weight + strlen(node->text) : 0;
+        return node ? size + strlen(node->text) : 0;
     for (size_t i = 0; i < node->count; i++)
-        weight += node->kind == JOB_FILE_LIST
-                      ? weight_of(node->items[i])
-                      : strlen(node->entries[i].key) + weight_of(node->entries[i].value);
-    return weight;
+        size += node->kind == JOB_FILE_LIST
+                    ? size_bound(node->items[i])
+                    : strlen(node->entries[i].key) + size_bound(node->entries[i].value);
+    return size;
 }
 
-// What is missing or does not go together; NULL: nothing.
-static const char *find_fault(const struct definition *definition)
+// Returns an error message if keys are missing or conflict, otherwise NULL.
+static const char *find_conflict(const struct definition *definition)
 {
     bool is_anywhere = definition->spread != DEFINITION_SPREAD_ALL && !definition->node[0];
     if (!definition->argument_count && !definition->shell)
-        return "no command: say what with run or shell";
+        return "no command: set run or shell";
     if (definition->argument_count && definition->shell)
-        return "run and shell together; choose one";
-    if (job_spread_find_fault(definition))
-        return job_spread_find_fault(definition);
+        return "run and shell cannot be used together";
+    if (job_spread_find_conflict(definition))
+        return job_spread_find_conflict(definition);
     if (strcmp(definition->zone, "local") == 0 && is_anywhere)
-        return "zone local needs `spread: all` or `node`, or nobody knows whose clock counts";
+        return "zone local needs `spread: all` or `node`, to determine which node's zone applies";
     if (definition->event_input && !due_count_kind(definition, DEFINITION_EVENT))
-        return "`stdin: event` goes with an event trigger, which is missing";
+        return "`stdin: event` requires an event trigger";
     if ((due_count_kind(definition, DEFINITION_BOOT) || due_count_kind(definition, DEFINITION_FILE)) &&
         is_anywhere)
-        return "a boot or file trigger needs `spread: all` or `node`: it happens on one machine";
-    // What happens has no number that everybody knows.
+        return "a boot or file trigger needs `spread: all` or `node`, because it is local to a node";
+    // `count` needs a calendar trigger, because events have no fleet-wide order.
     if (definition->due_count && !due_count_calendars(definition))
-        return "`count` counts due times: it goes with cron, at, and every from an anchor";
+        return "`count` counts due times, so it requires cron, at, or every from an anchor";
     return NULL;
 }
 
-static bool check_whole(struct job_reading *reading, const struct job_file_node *map)
+static bool check_job(struct job_reading *reading, const struct job_file_node *map)
 {
     const struct definition *definition = reading->definition;
-    const char *fault = find_fault(definition);
+    const char *problem = find_conflict(definition);
     CLEANUP(buffer_deinit) struct buffer encoded = {0};
-    if (fault)
-        return job_reading_refuse(reading, map, "%s", fault);
-    if (weight_of(map) + weight_of(reading->context->defaults) > LIMIT_DEFINITION_SIZE_MAX / 2)
+    if (problem)
+        return job_reading_fail(reading, map, "%s", problem);
+    if (size_bound(map) + size_bound(reading->context->defaults) > LIMIT_DEFINITION_SIZE_MAX / 2)
         definition_encode(definition, &encoded);
-    if (encoded.size > LIMIT_DEFINITION_SIZE_MAX - 1024) // room for ids, stamps and the signature
-        return job_reading_refuse(reading, map, "the job takes %zu bytes; %d is the most", encoded.size,
-                                  LIMIT_DEFINITION_SIZE_MAX - 1024);
+    if (encoded.size > LIMIT_DEFINITION_SIZE_MAX - 1024) // reserve for ids, stamps, signature
+        return job_reading_fail(reading, map, "the job takes %zu bytes; the maximum is %d", encoded.size,
+                                LIMIT_DEFINITION_SIZE_MAX - 1024);
     return true;
 }
 
@@ -188,13 +189,13 @@ static bool fill_user(struct job_reading *reading, const struct job_file_node *m
     if (reading->definition->user[0])
         return true;
     if (!reading->context->user)
-        return job_reading_refuse(reading, map, "%s", reading->context->user_hint);
+        return job_reading_fail(reading, map, "%s", reading->context->user_hint);
     snprintf(reading->definition->user, NAME_ROOM, "%s", reading->context->user);
     return true;
 }
 
-// Times that are read need a zone before the key `zone` has been seen.
-static void begin_zone(struct job_reading *reading)
+// Sets the default time zone, which applies unless the job has a `zone` key.
+static void set_default_zone(struct job_reading *reading)
 {
     char why[ZONE_FILE_WHY_ROOM];
     const char *zone = reading->context->zone ? reading->context->zone : "UTC";
@@ -208,7 +209,7 @@ static void begin_zone(struct job_reading *reading)
 bool job_schema_read(const struct job_file_node *map, const struct job_schema_context *context,
                      struct arena *arena, struct job_schema_job *job, struct job_file_error *ret_error)
 {
-    struct definition_trigger triggers[LIMIT_TRIGGER_COUNT_MAX]; // until it is known how many there are
+    struct definition_trigger triggers[LIMIT_TRIGGER_COUNT_MAX]; // temporary, until the count is known
     struct job_reading reading = {.value = {arena, ret_error},
                                   .context = context,
                                   .job = job,
@@ -218,13 +219,13 @@ bool job_schema_read(const struct job_file_node *map, const struct job_schema_co
         return false;
     arena->ceiling = SIZE_MAX;
     job->definition.triggers = triggers;
-    begin_zone(&reading);
+    set_default_zone(&reading);
     bool is_read = check_keys(&reading.value, map, false) && read_keys(&reading, map) &&
                    fill_user(&reading, map) && check_triggers(&reading, map);
-    if (!job->has_zone && !job->needs_zone) // it looks at no wall clock: the same wherever it was typed
+    if (!job->has_zone && !job->needs_zone) // zone is unused, so make it the same everywhere
         job->definition.zone = "UTC";
-    is_read = is_read && check_whole(&reading, map);
-    job->triggers = arena_take(arena, job->definition.trigger_count, sizeof *triggers);
+    is_read = is_read && check_job(&reading, map);
+    job->triggers = arena_alloc(arena, job->definition.trigger_count, sizeof *triggers);
     memcpy(job->triggers, triggers, job->definition.trigger_count * sizeof *triggers);
     job->definition.triggers = job->triggers;
     return is_read;

@@ -17,7 +17,7 @@ void job_set_deinit(struct job_set *set)
 }
 
 struct named {
-    struct tree_node by_name; // first, so that the node is the name
+    struct tree_node by_name; // must be first: tree nodes are cast to this struct
     char name[];
 };
 
@@ -26,14 +26,14 @@ static int compare_named(const struct tree_node *node, const void *name)
     return strcmp(((const struct named *)(const void *)node)->name, name);
 }
 
-// False: it is there already.
+// Adds a name to the set. Returns false if it is already present.
 static bool add_name(struct job_set *set, const char *name)
 {
     if (tree_find(&set->names, name))
         return false;
     size_t size = strlen(name) + 1;
     struct named *named =
-        arena_take(&set->arena, 1, sizeof *named + size); // whose ceiling the file has lifted
+        arena_alloc(&set->arena, 1, sizeof *named + size); // parsing lifted the arena's limit
     assert(named);
     memcpy(named->name, name, size);
     set->names.compare = compare_named;
@@ -53,16 +53,16 @@ bool job_set_has_job(const struct job_set *set, const char *namespace_name, cons
     return tree_find(&set->names, job) != NULL;
 }
 
-// "name" in the file's namespace, or "namespace/name".
+// Parses a job name: either "namespace/name", or "name" in the file's namespace.
 static bool read_name(const struct job_file_entry *entry, const char *namespace_name,
                       struct definition *definition, struct job_file_error *error)
 {
     char part[NAME_ROOM];
     if (!name_split_job(entry->key, part, definition->name))
-        return job_file_refuse(error, entry->place,
-                               "`%.80s` is no name of a job: letters, digits, `.`, `_` and `-`, at most %d, "
-                               "a letter or digit first",
-                               entry->key, LIMIT_NAME_SIZE_MAX);
+        return job_file_fail(error, entry->place,
+                             "`%.80s` is not a valid job name: use letters, digits, `.`, `_` and `-`, at "
+                             "most %d, starting with a letter or digit",
+                             entry->key, LIMIT_NAME_SIZE_MAX);
     snprintf(definition->namespace_name, NAME_ROOM, "%s", strchr(entry->key, '/') ? part : namespace_name);
     return true;
 }
@@ -76,7 +76,7 @@ static bool add_job(struct job_set *set, const struct job_file_entry *entry, con
         return false;
     name_join_job(job.definition.namespace_name, job.definition.name, name);
     if (!add_name(set, name))
-        return job_file_refuse(error, entry->place, "job %s is defined twice", name);
+        return job_file_fail(error, entry->place, "job %s is defined twice", name);
     if (!job_schema_read(entry->value, context, &set->arena, &job, error))
         return false;
     *APPEND(set->jobs, set->job_count, set->job_capacity) = job;
@@ -98,11 +98,10 @@ static bool check_head(const struct job_value *value, const struct job_file_node
                                *name = job_file_find(root, "namespace"),
                                *defaults = job_file_find(root, "defaults");
     if (!version)
-        return job_file_refuse(value->error, root->place,
-                               "`katydid: 1` is missing: it says how to read the file");
+        return job_file_fail(value->error, root->place,
+                             "`katydid: 1` is missing: it declares the format version");
     if (version->kind != JOB_FILE_SCALAR || strcmp(version->text, "1") != 0)
-        return job_file_refuse(value->error, version->place,
-                               "this version reads job files of version 1 only");
+        return job_file_fail(value->error, version->place, "this version reads job files of version 1 only");
     snprintf(ret_namespace, NAME_ROOM, "main");
     return (!name || job_value_name(value, name, ret_namespace)) &&
            (!defaults || job_schema_check_defaults(defaults, value->arena, value->error));
@@ -121,10 +120,10 @@ bool job_set_add(struct job_set *set, struct bytes text, const struct job_schema
     with_defaults.defaults = job_file_find(root, "defaults");
     add_name(set, namespace_name);
     if (!jobs)
-        return job_file_refuse(ret_error, root->place, "`jobs` is missing");
-    if (jobs->kind == JOB_FILE_SCALAR && !jobs->text[0]) // `jobs:` and nothing below: none
+        return job_file_fail(ret_error, root->place, "`jobs` is missing");
+    if (jobs->kind == JOB_FILE_SCALAR && !jobs->text[0]) // an empty `jobs:` means no jobs
         return true;
-    if (!job_value_is(&value, jobs, JOB_FILE_MAP, "a map of names and jobs"))
+    if (!job_value_is(&value, jobs, JOB_FILE_MAP, "a map from names to jobs"))
         return false;
     for (size_t i = 0; i < jobs->count; i++) {
         if (!add_job(set, &jobs->entries[i], namespace_name, &with_defaults, ret_error))
@@ -147,7 +146,7 @@ static int print_error(const char *name, const struct job_file_error *error)
     return print_failure("%s:%zu:%zu: %s", name, error->place.line, error->place.column, error->text);
 }
 
-static void notice_zones(const struct job_set *set, size_t first, const char *path)
+static void warn_default_zone(const struct job_set *set, size_t first, const char *path)
 {
     char names[256] = "";
     size_t count = 0;
@@ -160,17 +159,17 @@ static void notice_zones(const struct job_set *set, size_t first, const char *pa
             snprintf(names + used, sizeof names - used, "%s%s", used ? ", " : "", job->definition.name);
     }
     if (count)
-        print_notice("%s: no zone for %s%s: UTC is meant; write `zone:` to say otherwise", path, names,
+        print_notice("%s: no zone for %s%s: using UTC; set `zone:` to change this", path, names,
                      count > 3 ? " and others" : "");
 }
 
-static void notice_jumps(const struct job_set *set, size_t first, const char *path)
+static void warn_dst_times(const struct job_set *set, size_t first, const char *path)
 {
     for (size_t i = first; i < set->job_count; i++) {
         const struct job_schema_job *job = &set->jobs[i];
-        if (job->jump_note[0])
-            print_notice("%s:%zu:%zu: %s (%s)", path, job->jump_place.line, job->jump_place.column,
-                         job->jump_note, job->definition.zone);
+        if (job->dst_note[0])
+            print_notice("%s:%zu:%zu: %s (%s)", path, job->dst_place.line, job->dst_place.column,
+                         job->dst_note, job->definition.zone);
     }
 }
 
@@ -183,8 +182,8 @@ int job_set_add_file(struct job_set *set, const char *path, const struct job_sch
     RETURN_IF_ERROR(job_set_read_text(path, &text));
     if (!job_set_add(set, buffer_view(&text), context, &error))
         return print_error(name, &error);
-    notice_zones(set, first, name);
-    notice_jumps(set, first, name);
+    warn_default_zone(set, first, name);
+    warn_dst_times(set, first, name);
     return COMMAND_DONE;
 }
 
@@ -202,15 +201,15 @@ static int compare_grouped(const void *left, const void *right)
     return order ? order : strcmp(a->name, b->name);
 }
 
-// False: they agree.
+// Prints a warning and returns true if two jobs disagree on the settings of their group.
 static bool warn_of_pair(const struct definition *a, const struct definition *b)
 {
     if (strcmp(a->group.per, b->group.per) != 0)
         print_notice(
-            "group %s: %s and %s differ in `per`, so they do not count each other; give both the same",
+            "group %s: %s and %s differ in `per`, so they are counted separately; use the same value",
             a->group.name, a->name, b->name);
     else if (a->group.limit != b->group.limit)
-        print_notice("group %s: %s allows %u at a time and %s %u; the lower holds while its job runs",
+        print_notice("group %s: %s allows %u at a time and %s %u; the lower limit applies while its job runs",
                      a->group.name, a->name, (unsigned)a->group.limit, b->name, (unsigned)b->group.limit);
     else
         return false;
@@ -219,15 +218,15 @@ static bool warn_of_pair(const struct definition *a, const struct definition *b)
 
 void job_set_warn_of_groups(const struct job_set *set)
 {
-    const struct definition **jobs = base_alloc(set->job_count + 1, sizeof *jobs), *told = NULL;
+    const struct definition **jobs = base_alloc(set->job_count + 1, sizeof *jobs), *warned = NULL;
     size_t count = 0;
     for (size_t i = 0; i < set->job_count; i++)
         if (set->jobs[i].definition.group.limit)
             jobs[count++] = &set->jobs[i].definition;
     qsort(jobs, count, sizeof *jobs, compare_grouped);
     for (size_t i = 1; i < count; i++)
-        if (compare_group_names(jobs[i - 1], jobs[i]) == 0 && (!told || compare_group_names(told, jobs[i])) &&
-            warn_of_pair(jobs[i - 1], jobs[i]))
-            told = jobs[i];
+        if (compare_group_names(jobs[i - 1], jobs[i]) == 0 &&
+            (!warned || compare_group_names(warned, jobs[i])) && warn_of_pair(jobs[i - 1], jobs[i]))
+            warned = jobs[i];
     free(jobs);
 }

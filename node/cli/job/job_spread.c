@@ -12,11 +12,11 @@ static const char SHARDS[] = "shards ";
 
 // ---- reading ----
 
-// Digits, and behind them exactly `unit`.
-static bool parse(const char *text, const char *unit, uint32_t most, uint32_t *ret_number)
+// Parses a number up to `max` that is followed by exactly `unit`.
+static bool parse(const char *text, const char *unit, uint32_t max, uint32_t *ret_number)
 {
     size_t size = strspn(text, "0123456789");
-    if (!size || size > 9 || strcmp(text + size, unit) != 0 || strtoul(text, NULL, 10) > most)
+    if (!size || size > 9 || strcmp(text + size, unit) != 0 || strtoul(text, NULL, 10) > max)
         return false;
     *ret_number = (uint32_t)strtoul(text, NULL, 10);
     return true;
@@ -34,9 +34,9 @@ bool job_spread_read(struct job_reading *reading, const struct job_file_node *no
         return true;
     bool is_sharded = strncmp(node->text, SHARDS, strlen(SHARDS)) == 0;
     if (!parse(node->text + (is_sharded ? strlen(SHARDS) : 0), "", PARTS_COUNT_MAX, &count) || !count)
-        return job_reading_refuse(reading, node,
-                                  "`%.40s`: write one, all, N for so many nodes, or shards N; N is 1 to %d",
-                                  node->text, PARTS_COUNT_MAX);
+        return job_reading_fail(reading, node,
+                                "`%.40s`: expected one, all, a number of nodes N, or shards N; N is 1 to %d",
+                                node->text, PARTS_COUNT_MAX);
     if (count > 1)
         reading->definition->parts =
             (struct parts){.kind = is_sharded ? PARTS_SHARDS : PARTS_NODES, .count = count};
@@ -51,66 +51,66 @@ bool job_spread_read_batch(struct job_reading *reading, const struct job_file_no
     if (!parse(node->text, "%", 100, &parts->batch_percent))
         (void)parse(node->text, "", PARTS_COUNT_MAX, &parts->batch_count);
     return parts->batch_count || parts->batch_percent ||
-           job_reading_refuse(reading, node, "`%.40s`: a batch is 1 to %d nodes, or 1%% to 100%% of them",
-                              node->text, PARTS_COUNT_MAX);
+           job_reading_fail(reading, node, "`%.40s`: a batch is 1 to %d nodes, or 1%% to 100%% of them",
+                            node->text, PARTS_COUNT_MAX);
 }
 
 bool job_spread_check_rolling(struct job_reading *reading, const struct job_file_node *node)
 {
     struct definition *definition = reading->definition;
     if (reading->has_spread && definition->spread != DEFINITION_SPREAD_ALL)
-        return job_reading_refuse(reading, node, "a rollout covers all matching nodes; leave out `spread`");
+        return job_reading_fail(reading, node, "a rollout covers all matching nodes; leave out `spread`");
     if (definition->parts.wait_ms >= DEFINITION_WAIT_LIMIT_MS_MAX)
-        return job_reading_refuse(reading, job_file_find(node, "wait"),
-                                  "a rollout must finish within 23h; use a shorter wait between batches");
+        return job_reading_fail(reading, job_file_find(node, "wait"),
+                                "a rollout must finish within 23h; use a shorter wait between batches");
     definition->spread = DEFINITION_SPREAD_ONE;
     definition->parts.kind = PARTS_ROLLING;
     definition->parts.batch_count += !job_file_find(node, "batch");
     return true;
 }
 
-static const char *find_retry_fault(const struct definition *definition)
+static const char *check_retry_on(const struct definition *definition)
 {
     if (!definition->retry_times)
-        return "`retry_on: other` says where a retry goes, and there is none; add `retry`";
+        return "`retry_on: other` has no effect without retries; add `retry`";
     if (definition->node[0] || definition->spread == DEFINITION_SPREAD_ALL ||
         definition->parts.kind == PARTS_ROLLING)
-        return "`retry_on: other`: with `node`, `spread: all` or `rolling` a run is for its own node; leave "
-               "it out";
+        return "`retry_on: other` conflicts with `node`, `spread: all` and `rolling`, which tie a run to its "
+               "node";
     return NULL;
 }
 
-static const char *find_name_fault(const struct definition *definition)
+static const char *check_node_names(const struct definition *definition)
 {
     bool has_choice = !definition->node[0] && definition->spread != DEFINITION_SPREAD_ALL &&
                       definition->parts.kind != PARTS_ROLLING;
     if (definition->node[0] && !definition_allows_name(definition, definition->node))
-        return "it is pinned by `node` to one that `not_node` rules out; leave one of them out";
+        return "`node` names a node that `not_node` rules out; remove one of them";
     if (definition->prefer[0] && !has_choice)
-        return "with `node`, `spread: all` or `rolling` there is no choice of a node; leave `prefer` out";
+        return "`prefer` has no effect with `node`, `spread: all` or `rolling`; remove it";
     if (definition->prefer[0] && !definition_allows_name(definition, definition->prefer))
-        return "the node of `prefer` is one that `not_node` rules out; leave one of them out";
+        return "`prefer` names a node that `not_node` rules out; remove one of them";
     return NULL;
 }
 
-const char *job_spread_find_fault(const struct definition *definition)
+const char *job_spread_find_conflict(const struct definition *definition)
 {
     enum parts_kind kind = definition->parts.kind;
-    if (find_name_fault(definition))
-        return find_name_fault(definition);
+    if (check_node_names(definition))
+        return check_node_names(definition);
     if (kind && kind != PARTS_SHARDS && definition->node[0])
-        return "it is to run on several nodes, and `node` names one node; choose them with `where`";
+        return "the job runs on several nodes, but `node` names one node; select them with `where`";
     if (kind && (due_count_kind(definition, DEFINITION_BOOT) || due_count_kind(definition, DEFINITION_FILE) ||
                  due_count_kind(definition, DEFINITION_MEMBER)))
-        return "what one machine sees of a boot, file or member cannot start shards, N nodes or `rolling`; "
-               "let this job come after one that waits for it";
+        return "a boot, file or member trigger cannot start shards, N nodes or `rolling`; move the trigger "
+               "to another job and depend on that";
     if (kind && strcmp(definition->zone, "local") == 0)
-        return "with zone local each node has other due times, and shards, N nodes or `rolling` share one; "
-               "name a zone";
-    return definition->retry_on ? find_retry_fault(definition) : NULL;
+        return "zone local gives each node its own due times, but shards, N nodes and `rolling` need shared "
+               "ones; name a zone";
+    return definition->retry_on ? check_retry_on(definition) : NULL;
 }
 
-// ---- telling ----
+// ---- printing ----
 
 static struct print_text describe_batch(const struct parts *parts)
 {

@@ -19,7 +19,7 @@ bool job_time_has_zone(const struct definition *definition)
 
 const char *job_time_zone_name(const struct definition *definition)
 {
-    static struct zone_file own; // a file may have thousands of jobs
+    static struct zone_file own; // cached, because a file may have thousands of jobs
     if (job_time_has_zone(definition))
         return definition->zone;
     if (!own.zone)
@@ -37,20 +37,20 @@ int job_time_open_zone(const struct command_line *line, const struct definition 
                                                           : print_usage("--zone %s: %s", typed, why);
     if (!zone_file_open_typed(job_time_zone_name(definition), ret_zone, why)) {
         *ret_zone = zone_file_local();
-        print_notice("zone %s: %s; times are those of %s", definition->zone, why, ret_zone->name);
+        print_notice("zone %s: %s; showing times in %s", definition->zone, why, ret_zone->name);
     } else if (strcmp(definition->zone, "local") == 0) {
-        print_notice("zone local: each node goes by its own clock; times are those of %s", ret_zone->name);
+        print_notice("zone local: each node uses its own time zone; showing times in %s", ret_zone->name);
     }
     return COMMAND_DONE;
 }
 
-enum fit { // how a cron trigger takes a local time
+enum fit { // how a cron trigger treats a local time at a DST change
     FIT_NONE,
-    FIT_MOVED,  // gap: due right after the jump in its place
-    FIT_GONE,   // gap: fits, and nothing is due instead
-    FIT_FIRST,  // overlap
-    FIT_SECOND, // overlap
-    FIT_BOTH,   // overlap
+    FIT_MOVED,  // skipped time: due right after the change instead
+    FIT_GONE,   // skipped time: matches, but has no replacement
+    FIT_FIRST,  // repeated time: due the first time
+    FIT_SECOND, // repeated time: due the second time
+    FIT_BOTH,   // repeated time: due both times
 };
 
 static enum fit fit_of_gap(const struct trigger *trigger, const struct trigger *on_wall,
@@ -71,8 +71,8 @@ static enum fit fit_of_overlap(const struct trigger *trigger, int64_t first_ms, 
     return is_second ? FIT_SECOND : FIT_NONE;
 }
 
-// Of the first cron trigger that has anything to do with the time. What a clock without jumps would make of
-// the expression is what it does in UTC.
+// Classifies `time` for the first cron trigger that matches it. Each expression is also evaluated in UTC, to
+// see whether it would match without daylight saving.
 static enum fit find_fit(const struct definition *definition, const struct zone *zone,
                          const struct typed_time *time)
 {
@@ -98,9 +98,8 @@ static const char *describe(const struct definition *definition, const struct zo
     case FIT_MOVED:
         return "it is due right after the jump (gap: run-after)";
     case FIT_GONE:
-        return definition->gap == DEFINITION_GAP_SKIP
-                   ? "nothing is due instead (gap: skip)"
-                   : "it is due every hour that passes, so none is left out";
+        return definition->gap == DEFINITION_GAP_SKIP ? "nothing is due instead (gap: skip)"
+                                                      : "it is due every elapsed hour, so no run is skipped";
     case FIT_FIRST:
         return "it is due the first time only (overlap: once)";
     case FIT_SECOND:

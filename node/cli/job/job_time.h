@@ -1,8 +1,8 @@
-// job_time.h - times somebody types about a job: whose clock they are read on, and what the job makes of
-// them.
+// job_time.h - chooses the time zone for times that a user enters about a job, and explains daylight saving
+// effects.
 //
-// One rule for every command that names a due time of a job: a time without an offset is one of the zone that
-// --zone says, else of the job's own, else of this machine, and the answer is shown in the same zone.
+// All commands that take a due time follow one rule: a time without an offset is in the zone given by --zone,
+// else in the job's zone, else in this machine's. Output uses the same zone.
 #ifndef NODE_CLI_JOB_JOB_TIME_H
 #define NODE_CLI_JOB_JOB_TIME_H
 
@@ -15,16 +15,18 @@ enum {
     JOB_TIME_NOTE_ROOM = TYPED_TIME_NOTE_ROOM + 160,
 };
 
-// A job that never looks at a wall clock says UTC without anybody having chosen that.
+// Returns true if the job's time zone is meaningful. A job that does not depend on local time stores UTC only
+// as a placeholder.
 bool job_time_has_zone(const struct definition *definition);
-const char *job_time_zone_name(const struct definition *definition); // its own, or that of this machine
+const char *job_time_zone_name(const struct definition *definition); // the job's zone, or else this machine's
 
-// A job that is not known (NULL) and one whose zone cannot be had here: this machine's, which is said.
+// Opens the zone in which times are entered and shown. Uses this machine's zone if `definition` is NULL, or,
+// with a notice, if the job's zone is not installed. Returns a command_status.
 int job_time_open_zone(const struct command_line *line, const struct definition *definition,
                        struct zone_file *ret_zone) WARN_UNUSED;
 
-// What was made of a time that the clock of `zone` never shows, or shows twice; and, where that is the job's
-// zone, what the job does then. "" for any other time. `definition` may be NULL.
+// Explains how a time that daylight saving skips or repeats in `zone` was resolved and, if that is the job's
+// zone, whether the job runs then. The text is empty for any other time. `definition` may be NULL.
 void job_time_note(const struct definition *definition, const struct zone_file *zone,
                    const struct typed_time *time, char ret_text[JOB_TIME_NOTE_ROOM]);
 

@@ -18,17 +18,17 @@
 enum {
     SIGNING_MS = 30 * 1000, // the longest expected time between reading a job and signing it
     PHASE_SPAN_MS = 60 * 1000,
-    PHASE_STEP_MS = 10, // jobs that are due together share a wake-up, which is a fifth of a run's cost
+    PHASE_STEP_MS = 10, // jobs due in the same step share a wake-up, which is a fifth of a run's cost
     TIME_OF_DAY_SIZE_MAX = 80,
 };
 
-bool job_trigger_refuse(struct job_reading *reading, struct job_file_place place,
-                        const struct trigger_error *error)
+bool job_trigger_fail(struct job_reading *reading, struct job_file_position place,
+                      const struct trigger_error *error)
 {
     if (!place.line && error->column)
-        return job_file_refuse(reading->value.error, place, "column %zu: %s", error->column, error->text);
+        return job_file_fail(reading->value.error, place, "column %zu: %s", error->column, error->text);
     place.column += error->column ? error->column - 1 : 0;
-    return job_file_refuse(reading->value.error, place, "%s", error->text);
+    return job_file_fail(reading->value.error, place, "%s", error->text);
 }
 
 // ---- every ----
@@ -61,7 +61,7 @@ bool job_trigger_check_every(struct job_reading *reading, const struct job_file_
 {
     const struct job_file_node *anchor = job_file_find(node, "anchor");
     if (anchor && reading->trigger->from_end)
-        return job_reading_refuse(reading, anchor, "an anchor conflicts with `from: end`; choose one");
+        return job_reading_fail(reading, anchor, "an anchor conflicts with `from: end`; choose one");
     if (anchor || reading->trigger->from_end)
         reading->job->anchored |= 1u << reading->definition->trigger_count;
     else
@@ -90,8 +90,8 @@ bool job_trigger_read_cron(struct job_reading *reading, const struct job_file_no
         return false;
     const char *meant = text[0] == '@' ? NULL : nearest_find(text, SHORTHANDS, COUNT_OF(SHORTHANDS));
     if (meant)
-        return job_reading_refuse(reading, node, "`%s`: did you mean @%s?", text, meant);
-    text = arena_text(reading->value.arena, bytes_of(text, ascii_trimmed_size(text))); // a block ends in \n
+        return job_reading_fail(reading, node, "`%s`: did you mean @%s?", text, meant);
+    text = arena_text(reading->value.arena, bytes_of(text, ascii_trimmed_size(text))); // strip final \n
     switch (shorthand_read(text, &trigger->period_ms, &error)) {
     case SHORTHAND_EVERY:
         trigger->kind = DEFINITION_EVERY;
@@ -101,7 +101,7 @@ bool job_trigger_read_cron(struct job_reading *reading, const struct job_file_no
         trigger->kind = DEFINITION_BOOT;
         return true;
     case SHORTHAND_REFUSED:
-        return job_trigger_refuse(reading, node->place, &error);
+        return job_trigger_fail(reading, node->place, &error);
     default:
         trigger->expression = text;
         reading->job->needs_zone = true;
@@ -127,7 +127,7 @@ bool job_trigger_read_daily(struct job_reading *reading, const struct job_file_n
     if (!job_value_text(&reading->value, node, TIME_OF_DAY_SIZE_MAX, &text))
         return false;
     if (!typed_time_parse_clock(text, &second))
-        return job_reading_refuse(reading, node, "`%s`: expected a time of day like 02:30 or 18:00", text);
+        return job_reading_fail(reading, node, "`%s`: expected a time of day like 02:30 or 18:00", text);
     return set_time_of_day(reading, second, "*");
 }
 
@@ -140,7 +140,7 @@ bool job_trigger_read_weekly(struct job_reading *reading, const struct job_file_
         return false;
     const char *clock = text + strcspn(text, " ");
     if (!wall_time_read_weekdays(text, days) || !typed_time_parse_clock(clock + strspn(clock, " "), &second))
-        return job_reading_refuse(
+        return job_reading_fail(
             reading, node, "`%s`: expected days and a time like \"sun 02:30\" or \"mon-fri 07:00\"", text);
     return set_time_of_day(reading, second, days);
 }
@@ -150,7 +150,7 @@ bool job_trigger_read_expires(struct job_reading *reading, const struct job_file
 {
     size_t count = reading->definition->trigger_count;
     if (!count || reading->triggers[count - 1].kind != DEFINITION_AT)
-        return job_reading_refuse(reading, node, "this limit requires `at`");
+        return job_reading_fail(reading, node, "this limit requires `at`");
     return job_value_duration(&reading->value, node, &reading->triggers[count - 1].expires_ms);
 }
 
@@ -191,13 +191,13 @@ bool job_trigger_check_file(struct job_reading *reading, const struct job_file_n
 {
     const struct job_file_node *match = job_file_find(node, "match");
     return !match || !strchr(match->text, '/') ||
-           job_reading_refuse(reading, match, "`%.60s`: expected a file name pattern without /", match->text);
+           job_reading_fail(reading, match, "`%.60s`: expected a file name pattern without /", match->text);
 }
 
 bool job_trigger_read_boot(struct job_reading *reading, const struct job_file_node *node)
 {
     return (node->text && strcmp(node->text, "true") == 0) ||
-           job_reading_refuse(reading, node, "expected `true` or {delay: 30s}");
+           job_reading_fail(reading, node, "expected `true` or {delay: 30s}");
 }
 
 void job_trigger_print_boot(struct buffer *out, const void *record)
@@ -210,13 +210,13 @@ bool job_trigger_check_after(struct job_reading *reading, const struct job_file_
 {
     struct definition_trigger *trigger = reading->trigger;
     if (!job_file_find(node, "job") == !job_file_find(node, "jobs"))
-        return job_reading_refuse(reading, node, "expected exactly one of `job` and `jobs`");
+        return job_reading_fail(reading, node, "expected exactly one of `job` and `jobs`");
     if (!job_file_find(node, "wait"))
         trigger->all = trigger->job_count > 1;
     for (size_t i = 0; trigger->all && i < trigger->job_count; i++)
         if (strpbrk(trigger->jobs[i], "*?"))
-            return job_reading_refuse(reading, node, "to wait for all, name each job; `%s` is a pattern",
-                                      trigger->jobs[i]);
+            return job_reading_fail(reading, node, "to wait for all, name each job; `%s` is a pattern",
+                                    trigger->jobs[i]);
     return true;
 }
 
@@ -237,8 +237,8 @@ static bool read_single_blackout(struct job_reading *reading, const struct job_f
         return false;
     ret->length_ms = (uint64_t)(until_ms - ret->from_ms);
     return (until_ms > ret->from_ms && ret->length_ms <= LIMIT_PERIOD_MS_MAX) ||
-           job_reading_refuse(reading, until,
-                              "`%.40s`: the end must be after the start, by at most ten years", until->text);
+           job_reading_fail(reading, until, "`%.40s`: the end must be after the start, by at most ten years",
+                            until->text);
 }
 
 static bool read_recurring_blackout(struct job_reading *reading, const struct job_file_node *node,
@@ -251,7 +251,7 @@ static bool read_recurring_blackout(struct job_reading *reading, const struct jo
         !job_value_duration(&reading->value, job_file_find(node, "for"), &ret->length_ms))
         return false;
     if (preview_open_cron(ret->expression, "UTC", &preview, &error))
-        return job_reading_refuse(reading, node, "column %zu: %s", error.error.column, error.error.text);
+        return job_reading_fail(reading, node, "column %zu: %s", error.error.column, error.error.text);
     preview_close(&preview);
     return true;
 }
@@ -263,11 +263,11 @@ bool job_trigger_check_blackout(struct job_reading *reading, const struct job_fi
     const struct job_file_node *from = job_file_find(node, "from"), *until = job_file_find(node, "until");
     bool is_recurring = job_file_find(node, "cron") && job_file_find(node, "for");
     if (node->count != 2 || (!is_recurring && !(from && until)))
-        return job_reading_refuse(reading, node,
-                                  "expected \"EXPR for DUR\", \"TIME until TIME\", {cron: EXPR, for: DUR} or "
-                                  "{from: TIME, until: TIME}");
+        return job_reading_fail(reading, node,
+                                "expected \"EXPR for DUR\", \"TIME until TIME\", {cron: EXPR, for: DUR} or "
+                                "{from: TIME, until: TIME}");
     if (definition->blackout_count == LIMIT_BLACKOUT_COUNT_MAX)
-        return job_reading_refuse(reading, node, "more than %d blackouts", LIMIT_BLACKOUT_COUNT_MAX);
+        return job_reading_fail(reading, node, "more than %d blackouts", LIMIT_BLACKOUT_COUNT_MAX);
     if (!(is_recurring ? read_recurring_blackout(reading, node, &blackout)
                        : read_single_blackout(reading, from, until, &blackout)))
         return false;

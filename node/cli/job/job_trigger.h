@@ -22,8 +22,8 @@ void job_trigger_print_blackouts(struct buffer *out, const void *record);
 
 // Reports a parse error of a trigger at the right column and returns false. An option has no position in a
 // file, so there the column becomes part of the message.
-bool job_trigger_refuse(struct job_reading *reading, struct job_file_place place,
-                        const struct trigger_error *error);
+bool job_trigger_fail(struct job_reading *reading, struct job_file_position place,
+                      const struct trigger_error *error);
 // Returns true if the anchor of a signed `every` trigger was chosen automatically, not written by the user.
 bool job_trigger_has_chosen_anchor(const struct definition *definition,
                                    const struct definition_trigger *trigger);

@@ -1,7 +1,7 @@
-// job_value.h - what one value of a job file means: a duration, a choice, a name, a list of labels.
+// job_value.h - parsers for single values of a job file, such as durations, sizes, names and labels.
 //
-// Each reader returns false with the error filled: where it stands, what is wrong, what belongs there.
-// Results live in the arena of the tree.
+// On failure each parser returns false and fills in the error with the position, the problem and the expected
+// value. Results are allocated in the arena of the tree.
 #ifndef NODE_CLI_JOB_JOB_VALUE_H
 #define NODE_CLI_JOB_JOB_VALUE_H
 
@@ -16,7 +16,7 @@ struct job_value {
 };
 
 bool job_value_text(const struct job_value *reader, const struct job_file_node *node, size_t size_max,
-                    const char **ret_text) WARN_UNUSED; // not empty
+                    const char **ret_text) WARN_UNUSED; // rejects an empty string
 bool job_value_name(const struct job_value *reader, const struct job_file_node *node,
                     char ret_name[NAME_ROOM]) WARN_UNUSED;
 bool job_value_number(const struct job_value *reader, const struct job_file_node *node, uint64_t min,
@@ -24,27 +24,28 @@ bool job_value_number(const struct job_value *reader, const struct job_file_node
 // Reads "0%" to "100%", or "0".
 bool job_value_percent(const struct job_value *reader, const struct job_file_node *node,
                        uint32_t *ret_percent) WARN_UNUSED;
-// 0 is refused.
+// Reads a duration. Zero is rejected.
 bool job_value_duration(const struct job_value *reader, const struct job_file_node *node,
                         uint64_t *ret_ms) WARN_UNUSED;
-// "4096", "64K", "1M", "2G": bytes, in powers of 1,024.
-bool job_value_size(const struct job_value *reader, const struct job_file_node *node, uint64_t most,
+// Reads a size in bytes, such as "4096", "64K", "1M" or "2G". Units are powers of 1,024.
+bool job_value_size(const struct job_value *reader, const struct job_file_node *node, uint64_t max,
                     uint64_t *ret_bytes) WARN_UNUSED;
 // Reads a decimal number like "2" or "1.5". The result and both bounds are in thousandths.
 bool job_value_milli(const struct job_value *reader, const struct job_file_node *node, uint64_t min,
                      uint64_t max, uint32_t *ret_milli) WARN_UNUSED;
-bool job_value_texts(const struct job_value *reader, const struct job_file_node *node, size_t most,
+bool job_value_texts(const struct job_value *reader, const struct job_file_node *node, size_t max,
                      const char *const **ret_texts, size_t *ret_count) WARN_UNUSED;
 bool job_value_labels(const struct job_value *reader, const struct job_file_node *node,
                       struct labels *ret_labels) WARN_UNUSED;
-bool job_value_is_variable(const char *name); // may one be called so?
+bool job_value_is_variable(const char *name); // true for a valid environment variable name
 bool job_value_variables(const struct job_value *reader, const struct job_file_node *node,
                          const struct definition_pair **ret_pairs, size_t *ret_count) WARN_UNUSED;
 
-// Refuses the text of a node, and points to the column in it that a parser names.
-bool job_value_refuse(const struct job_value *reader, const struct job_file_node *node,
-                      const struct trigger_error *error);
-// Refuses a map with a key that is not among `known`, with the nearest known one. What is no map passes.
+// Records a parse error for the text of `node`, at the column that `error` gives. Always returns false.
+bool job_value_fail(const struct job_value *reader, const struct job_file_node *node,
+                    const struct trigger_error *error);
+// Fails if `map` has a key that is not in `known`, and suggests the closest known key. A node that is not a
+// map passes.
 bool job_value_check_keys(const struct job_value *reader, const struct job_file_node *map,
                           const char *const *known, size_t count) WARN_UNUSED;
 bool job_value_is(const struct job_value *reader, const struct job_file_node *node, enum job_file_kind kind,

@@ -90,7 +90,7 @@ void job_yaml_print_brief(const struct definition *definition, const char *name,
     brief.triggers = triggers;
     for (size_t i = 0; i < definition->trigger_count; i++) {
         triggers[i] = definition->triggers[i];
-        // Where due times are counted, they have to stay the same ones.
+        // A job with `count` keeps its anchor, because the anchor determines which due times are counted.
         if (triggers[i].kind == DEFINITION_EVERY && !definition->due_count &&
             job_trigger_has_chosen_anchor(definition, &triggers[i]))
             triggers[i].anchor_ms = JOB_TRIGGER_NO_ANCHOR;

@@ -1,17 +1,17 @@
-// job_yaml.h - a definition as the YAML that `apply` would find unchanged.
+// job_yaml.h - prints a definition as YAML that `apply` reads back unchanged.
 #ifndef NODE_CLI_JOB_JOB_YAML_H
 #define NODE_CLI_JOB_JOB_YAML_H
 
 #include "proto/definition.h"
 
-// Only what a codec takes, and with room for what signing adds.
+// Returns true if the definition survives encoding and decoding, and is small enough to be signed.
 bool job_yaml_can_print(const struct definition *definition);
-// Appends "name:" and the keys below it, indented by two blanks. `name` is as it shall stand there.
+// Appends "name:" and the job's keys, indented by two spaces. `name` is used as the YAML key.
 void job_yaml_print(const struct definition *definition, const char *name, struct buffer *out);
-// The same of a signed job, without the anchors of `every` that nobody wrote: applied where the job is, it
-// keeps them; elsewhere it counts from then.
+// Like job_yaml_print for a signed job, but omits automatically chosen `every` anchors. Applying the output
+// keeps the anchors of an existing job; a new job gets new ones.
 void job_yaml_print_brief(const struct definition *definition, const char *name, struct buffer *out);
-// Writes a whole job file to stdout, of what was appended so.
+// Writes a complete job file to stdout. `jobs` is the output of the functions above.
 void job_yaml_print_file(struct bytes jobs, bool has_jobs);
 
 #endif

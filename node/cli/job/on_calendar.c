@@ -13,12 +13,12 @@ enum {
     WEEK = 7,
 };
 
-static const char INVALID[] = "systemd does not understand it either";
+static const char INVALID[] = "not a valid systemd calendar event";
 
-// Which values one part of a date or a time names.
+// The set of values matched by one component of a date or time.
 struct part {
     int low, high;
-    bool is_from_end; // days, counted from the last, which is 1
+    bool is_from_end; // days count back from the end of the month (1 = last)
     bool is_star;
     bool has[ON_CALENDAR_YEAR_MAX + 1];
 };
@@ -31,14 +31,14 @@ struct event {
 
 // ---- reading ----
 
-static bool take(const char **text, const char *word)
+static bool consume(const char **text, const char *word)
 {
     bool is_there = strncasecmp(*text, word, strlen(word)) == 0;
     *text += is_there ? strlen(word) : 0;
     return is_there;
 }
 
-// Seconds may have a fraction.
+// Parses a number. Seconds may have a fractional part, which sets event->has_fraction.
 static bool read_number(const char **text, struct event *event, const struct part *part, int *ret)
 {
     if (!ascii_is_digit(**text))
@@ -51,12 +51,13 @@ static bool read_number(const char **text, struct event *event, const struct par
     return true;
 }
 
-static int whole_year(int year)
+static int full_year(int year)
 {
     return year < 0 || year >= 100 ? year : year < 70 ? year + 2000 : year + 1900;
 }
 
-// last: -1 for none. A step without an end goes on to the end of the part, and has to have room for one.
+// Adds the range first..last/step, where `last` is -1 if absent. An open-ended step runs to the component's
+// limit and must fit at least once. Returns false if the range is invalid.
 static bool add_values(struct part *part, int first, int last, int step)
 {
     if (first < part->low || first > part->high || (last >= 0 && last < first))
@@ -79,25 +80,25 @@ static bool read_item(const char **text, struct event *event, struct part *part)
 {
     int first, last = -1, step = 0;
     if (!read_number(text, event, part, &first) ||
-        (take(text, "..") && !read_number(text, event, part, &last)))
+        (consume(text, "..") && !read_number(text, event, part, &last)))
         return false;
-    if (take(text, "/") && (!read_number(text, event, part, &step) || step == 0))
+    if (consume(text, "/") && (!read_number(text, event, part, &step) || step == 0))
         return false;
-    if (part == &event->seconds && first == last && !step) // systemd takes this of all other parts
+    if (part == &event->seconds && first == last && !step) // systemd rejects N..N for seconds only
         return false;
-    return part == &event->years ? add_values(part, whole_year(first), whole_year(last), step)
+    return part == &event->years ? add_values(part, full_year(first), full_year(last), step)
                                  : add_values(part, first, last, step);
 }
 
 static bool read_part(const char **text, struct event *event, struct part *part)
 {
-    part->is_star = take(text, "*");
+    part->is_star = consume(text, "*");
     if (part->is_star)
         return true;
     do {
         if (!read_item(text, event, part))
             return false;
-    } while (take(text, ","));
+    } while (consume(text, ","));
     return true;
 }
 
@@ -107,7 +108,7 @@ static int read_weekday(const char **text)
                                         "Friday", "Saturday", "Sunday"};
     for (int day = 0; day < WEEK; day++) {
         const char short_name[] = {NAMES[day][0], NAMES[day][1], NAMES[day][2], '\0'};
-        if (take(text, NAMES[day]) || take(text, short_name))
+        if (consume(text, NAMES[day]) || consume(text, short_name))
             return day;
     }
     return -1;
@@ -118,37 +119,37 @@ static bool read_weekdays(const char **text, struct part *weekdays)
     weekdays->is_star = false;
     do {
         int first = read_weekday(text),
-            last = take(text, "..") || take(text, "-") ? read_weekday(text) : first;
+            last = consume(text, "..") || consume(text, "-") ? read_weekday(text) : first;
         if (last < 0 || !add_values(weekdays, first, last, 0))
             return false;
-    } while (take(text, ",") && **text && **text != ' ');
+    } while (consume(text, ",") && **text && **text != ' ');
     return !**text || **text == ' ';
 }
 
 static bool read_date(const char **text, struct event *event)
 {
-    size_t joint_count = 0;
+    size_t separators = 0;
     for (const char *c = *text; *c && *c != ' '; c++)
-        joint_count += *c == '-' || *c == '~';
-    if (joint_count == 0)
+        separators += *c == '-' || *c == '~';
+    if (separators == 0)
         return true;
-    if (joint_count == 2 && !(read_part(text, event, &event->years) && take(text, "-")))
+    if (separators == 2 && !(read_part(text, event, &event->years) && consume(text, "-")))
         return false;
     if (!read_part(text, event, &event->months))
         return false;
-    event->days.is_from_end = take(text, "~");
+    event->days.is_from_end = consume(text, "~");
     if (event->days.is_from_end)
-        event->days.high = 28; // which every month has
-    return (event->days.is_from_end || take(text, "-")) && read_part(text, event, &event->days) &&
+        event->days.high = 28; // length of the shortest month
+    return (event->days.is_from_end || consume(text, "-")) && read_part(text, event, &event->days) &&
            (!**text || **text == ' ');
 }
 
 static bool read_time(const char *text, struct event *event)
 {
-    if (!read_part(&text, event, &event->hours) || !take(&text, ":") ||
+    if (!read_part(&text, event, &event->hours) || !consume(&text, ":") ||
         !read_part(&text, event, &event->minutes))
         return false;
-    if (!take(&text, ":"))
+    if (!consume(&text, ":"))
         event->seconds.has[0] = true;
     else if (!read_part(&text, event, &event->seconds))
         return false;
@@ -194,8 +195,9 @@ static void add_value(struct buffer *out, const struct part *part, int value)
     buffer_add_text(out, part->high == WEEK - 1 ? WEEKDAYS[value] : text);
 }
 
-// Values in a row, from `first` on, as one range where that is shorter. Returns the last one it said.
-static int add_row(struct buffer *out, const struct part *part, int first)
+// Appends the evenly spaced values that start at `first` as a range, if that is shorter, or else only
+// `first`. Returns the last value written.
+static int add_range(struct buffer *out, const struct part *part, int first)
 {
     int step = next_value(part, first) - first, last = first;
     while (last + step <= part->high && next_value(part, last) == last + step)
@@ -213,15 +215,15 @@ static int add_row(struct buffer *out, const struct part *part, int first)
     return last;
 }
 
-static void add_part(struct buffer *out, const struct part *part, const char *behind)
+static void add_part(struct buffer *out, const struct part *part, const char *suffix)
 {
     if (is_all(part))
         buffer_add_text(out, "*");
     for (int value = next_value(part, part->low - 1); !is_all(part) && value <= part->high;) {
-        value = next_value(part, add_row(out, part, value));
+        value = next_value(part, add_range(out, part, value));
         buffer_add_text(out, value <= part->high ? "," : "");
     }
-    buffer_add_text(out, behind);
+    buffer_add_text(out, suffix);
 }
 
 static void write_event(const struct event *event, struct on_calendar *calendar)
@@ -240,9 +242,9 @@ static void write_event(const struct event *event, struct on_calendar *calendar)
     memcpy(calendar->years, event->years.has, sizeof calendar->years);
 }
 
-// ---- whole texts ----
+// ---- complete events ----
 
-static const char *spell_out(const char *text)
+static const char *expand_shorthand(const char *text)
 {
     static const char *const WORDS[][2] = {
         {"minutely", "*:*"},       {"hourly", "*:0"},          {"daily", "0:0"},
@@ -257,7 +259,8 @@ static const char *spell_out(const char *text)
     return text;
 }
 
-// Only a zone begins with a letter and is not the first word.
+// Moves a trailing time zone from `text` to calendar->zone. Any word after the first that starts with a
+// letter must be a zone.
 static void cut_zone(char *text, struct on_calendar *calendar)
 {
     char *blank = strrchr(text, ' ');
@@ -295,9 +298,9 @@ const char *on_calendar_read(const char *text, struct on_calendar *ret)
     cut_zone(copy, ret);
     if (copy[0] == '@')
         return read_instant(copy + 1, ret);
-    bool is_read = copy[0] && read_event(spell_out(copy), &event);
+    bool is_read = copy[0] && read_event(expand_shorthand(copy), &event);
     if (event.has_fraction)
-        return "due times are whole seconds";
+        return "fractional seconds are not supported";
     if (!is_read)
         return INVALID;
     write_event(&event, ret);

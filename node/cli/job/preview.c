@@ -11,8 +11,8 @@
 #include "node/io/clock.h"
 
 enum {
-    JOINED_MAX = 1000, // blackouts that run into each other
-    LOOKS_MAX = 20000, // blackouts and due times that are looked at in search of one outside
+    JOINED_MAX = 1000, // limit on adjoining blackouts that are merged
+    STEPS_MAX = 20000, // limit on steps in the search for a due time outside blackouts
 };
 
 int preview_open_cron(const char *expression, const char *zone, struct preview *ret,
@@ -28,7 +28,8 @@ int preview_open_cron(const char *expression, const char *zone, struct preview *
         trigger.anchor_ms = clock_wall_ms() / 1000 * 1000; // as if the job were defined now
         break;
     case SHORTHAND_BOOT:
-        (void)trigger_error_set(&ret_error->error, 0, "@reboot waits for a machine to boot: it has no times");
+        (void)trigger_error_set(&ret_error->error, 0,
+                                "@reboot runs when a machine boots, so it has no times");
         return PREVIEW_BAD_TRIGGER;
     case SHORTHAND_REFUSED:
         return PREVIEW_BAD_TRIGGER;
@@ -45,7 +46,7 @@ int preview_open_definition(const struct definition *definition, const char *zon
     char why[ZONE_FILE_WHY_ROOM];
     *ret = (struct preview){0};
     *ret_error = (struct preview_error){0};
-    if (begun.due_count && !begun.since) // not signed yet: the count of its due times begins now
+    if (begun.due_count && !begun.since) // not signed yet, so count due times from now
         begun.since = stamp_of_wall_ms(clock_wall_ms());
     if (!zone_file_open_typed(zone ? zone : definition->zone, &ret->zone, why)) {
         (void)trigger_error_set(&ret_error->error, 0, "%s", why);
@@ -87,35 +88,36 @@ bool preview_next(const struct preview *preview, int64_t after_ms, int64_t *ret_
     return is_found;
 }
 
-// The end of those that run into each other, as far as they are looked at.
-static int64_t blackout_end_ms(const struct preview *preview, int64_t at_ms, size_t most, size_t *ret_looks)
+// Returns the end of the chain of blackouts that contains at_ms, following at most `max` of them, or 0 if
+// there is none.
+static int64_t blackout_end_ms(const struct preview *preview, int64_t at_ms, size_t max, size_t *ret_steps)
 {
     int64_t end_ms = 0;
-    size_t looks = 0;
-    if (preview->due_count) // all triggers of a job have its blackouts
-        while (looks++ < most && due_is_blacked_out(preview->dues[0], end_ms ? end_ms : at_ms, &end_ms))
+    size_t steps = 0;
+    if (preview->due_count) // all triggers share the job's blackouts
+        while (steps++ < max && due_is_blacked_out(preview->dues[0], end_ms ? end_ms : at_ms, &end_ms))
             ;
-    *ret_looks = looks;
+    *ret_steps = steps;
     return end_ms;
 }
 
 int64_t preview_blackout_end_ms(const struct preview *preview, int64_t at_ms)
 {
-    size_t looks;
-    return blackout_end_ms(preview, at_ms, JOINED_MAX, &looks);
+    size_t steps;
+    return blackout_end_ms(preview, at_ms, JOINED_MAX, &steps);
 }
 
-// As preview_next, of those that lie in no blackout. False: none was found up to *ret_until_ms, where the
-// search was given up; INT64_MAX: there is none.
+// Like preview_next, but skips due times in blackouts. On failure, *ret_until_ms is the time at which the
+// search gave up, or INT64_MAX if no such due time exists.
 static bool next_outside(const struct preview *preview, int64_t after_ms, int64_t *ret_due_ms,
                          int64_t *ret_until_ms)
 {
     int64_t due_ms, end_ms;
-    for (size_t looks = 0, more; looks < LOOKS_MAX; looks += more) {
+    for (size_t steps = 0, more; steps < STEPS_MAX; steps += more) {
         *ret_until_ms = INT64_MAX;
         if (!preview_next(preview, after_ms, &due_ms))
             return false;
-        end_ms = blackout_end_ms(preview, due_ms, LOOKS_MAX - looks, &more);
+        end_ms = blackout_end_ms(preview, due_ms, STEPS_MAX - steps, &more);
         if (!end_ms) {
             *ret_due_ms = due_ms;
             return true;
@@ -127,26 +129,25 @@ static bool next_outside(const struct preview *preview, int64_t after_ms, int64_
 }
 
 const char *preview_why_never(const struct preview *preview, const struct definition *definition,
-                              int64_t now_ms, char room[PREVIEW_WHY_ROOM])
+                              int64_t now_ms, char buffer[PREVIEW_WHY_ROOM])
 {
     char until[INSTANT_TEXT_SIZE];
     int64_t due_ms, until_ms;
     if (definition->not_after_ms && definition->not_after_ms <= now_ms)
         return "the time of `not_after` has passed";
-    if (preview->due_count < definition->trigger_count) // something may happen
+    if (preview->due_count < definition->trigger_count) // an event may still trigger the job
         return NULL;
     if (definition->not_after_ms && !preview_next(preview, now_ms, &due_ms))
-        return "no due time lies before `not_after`";
+        return "there is no due time before `not_after`";
     if (!preview_next(preview, now_ms, &due_ms))
-        return "every time it names has passed";
+        return "all of its scheduled times have passed";
     if (next_outside(preview, now_ms, &due_ms, &until_ms))
         return NULL;
-    snprintf(room, PREVIEW_WHY_ROOM, "every due time lies in a blackout");
+    snprintf(buffer, PREVIEW_WHY_ROOM, "every due time is in a blackout");
     instant_print(until_ms, until);
     if (until_ms != INT64_MAX)
-        snprintf(room + strlen(room), PREVIEW_WHY_ROOM - strlen(room), ", as far as was looked: until %.10s",
-                 until);
-    return room;
+        snprintf(buffer + strlen(buffer), PREVIEW_WHY_ROOM - strlen(buffer), " (checked until %.10s)", until);
+    return buffer;
 }
 
 struct print_text preview_mark(const struct preview *preview, const struct zone *shown, int64_t due_ms,

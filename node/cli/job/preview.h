@@ -1,7 +1,7 @@
-// preview.h - coming due times, computed here: of a cron expression, or of a definition.
+// preview.h - computes the upcoming due times of a cron expression or a definition in the CLI.
 //
-// With the same functions as the agent, from this machine's zone files. What it says is a preview:
-// a node with newer zone data decides for itself.
+// It uses the same functions as the agent, but this machine's zone files. A node with newer zone data may get
+// different results.
 #ifndef NODE_CLI_JOB_PREVIEW_H
 #define NODE_CLI_JOB_PREVIEW_H
 
@@ -13,49 +13,49 @@
 
 struct preview {
     struct zone_file zone; // owned
-    struct due **dues;     // owned: of the triggers that have a calendar
+    struct due **dues;     // one schedule per calendar trigger; owned
     size_t due_count;
 };
 
 enum {
-    PREVIEW_BAD_TRIGGER = 1, // *ret_index says which, the error why
+    PREVIEW_BAD_TRIGGER = 1, // preview_error has the trigger's index and the reason
     PREVIEW_BAD_ZONE,
 };
 
 struct preview_error {
-    size_t index;               // of the trigger
-    struct trigger_error error; // column 0 for a zone
+    size_t index;               // index of the invalid trigger
+    struct trigger_error error; // its column is 0 for a time zone error
 };
 
-// `zone` NULL: this machine's own. 0, PREVIEW_BAD_TRIGGER or PREVIEW_BAD_ZONE.
+// Opens a preview of `expression` in `zone`, or in the local zone if that is NULL. Returns 0,
+// PREVIEW_BAD_TRIGGER or PREVIEW_BAD_ZONE.
 int preview_open_cron(const char *expression, const char *zone, struct preview *ret,
                       struct preview_error *ret_error) WARN_UNUSED;
-// In the definition's zone, or in `zone` if that is not NULL; "local" means this machine's. Triggers
-// that wait for something to happen have no due times and are left out.
+// Opens a preview of a job in `zone`, or in the job's zone if that is NULL; "local" means this machine's.
+// Event-driven triggers have no due times and are ignored.
 int preview_open_definition(const struct definition *definition, const char *zone, struct preview *ret,
                             struct preview_error *ret_error) WARN_UNUSED;
 void preview_close(struct preview *preview);
 
-// The earliest due time of all triggers after after_ms; false: never again.
+// Finds the earliest due time of any trigger after after_ms. Returns false if there is none.
 bool preview_next(const struct preview *preview, int64_t after_ms, int64_t *ret_due_ms);
-// The end of the blackout this instant lies in, and of those it runs into, as far as they are looked at; 0:
-// it lies in none.
+// Returns the end of the blackout that contains at_ms, following up to 1,000 adjoining blackouts. Returns 0
+// if at_ms is not in a blackout.
 int64_t preview_blackout_end_ms(const struct preview *preview, int64_t at_ms);
 
 enum { PREVIEW_WHY_ROOM = 128 };
 
-// Why a job whose files or options say this will never be due: "every time it names has passed"; NULL: it may
-// be. `room` may be used for it.
+// Returns the reason why the job will never be due, or NULL if it may be. The result may point into `buffer`.
 const char *preview_why_never(const struct preview *preview, const struct definition *definition,
-                              int64_t now_ms, char room[PREVIEW_WHY_ROOM]);
+                              int64_t now_ms, char buffer[PREVIEW_WHY_ROOM]);
 
-// What stands behind a due time that is not carried out: "(blackout until Sun 18:00)"; else "".
+// Returns a label such as "(blackout until Sun 18:00)" for a due time in a blackout, or else an empty text.
 struct print_text preview_mark(const struct preview *preview, const struct zone *shown, int64_t due_ms,
                                int64_t now_ms);
-// Prints one in the job's zone, with its distance and mark, behind `title`.
+// Prints `title` and a due time in the job's zone, with the relative time and any blackout label.
 void preview_print(const struct preview *preview, const char *title, int64_t due_ms, int64_t now_ms);
-// "first outside a blackout: Sun 2026-11-22 18:00:00 CET", for whoever was shown due times up to last_ms and
-// only such as lie in a blackout.
+// Returns a line such as "first outside a blackout: Sun 2026-11-22 18:00:00 CET". Used when all due times
+// shown, up to last_ms, were in blackouts.
 struct print_text preview_outside(const struct preview *preview, const struct zone *shown, int64_t last_ms);
 
 #endif

@@ -19,7 +19,8 @@ bool run_parts_is_name(const char *name)
     return name[strspn(name, "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_-")] == '\0';
 }
 
-// The beginning of the word `run-parts`, with or without its folder; NULL: there is none.
+// Returns the position just after the word `run-parts` (which may have a directory prefix), or NULL if it is
+// absent.
 static const char *find_word(const char *command)
 {
     static const char WORD[] = "run-parts";

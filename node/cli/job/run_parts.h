@@ -1,8 +1,7 @@
-// run_parts.h - folders whose programs run one after another, like /etc/cron.daily, and commands that run
-// one.
+// run_parts.h - recognizes run-parts commands and lists the programs in directories such as /etc/cron.daily.
 //
-// Source: run-parts(8) of Debian: programs with names of letters, digits, underscores and hyphens, in the
-// order of their names.
+// Source: Debian's run-parts(8), which runs the programs whose names consist of letters, digits, underscores
+// and hyphens, in name order.
 #ifndef NODE_CLI_JOB_RUN_PARTS_H
 #define NODE_CLI_JOB_RUN_PARTS_H
 
@@ -12,12 +11,13 @@ enum {
     RUN_PARTS_PATH_ROOM = 256,
 };
 
-// The folder that a command hands to run-parts: "cd / && run-parts --report /etc/cron.daily". False: it is no
-// such command, or the folder cannot be told without a shell.
+// Extracts the directory from a command such as "cd / && run-parts --report /etc/cron.daily". Returns false
+// if the command does not call run-parts or the directory needs shell expansion.
 bool run_parts_folder(const char *command, char ret_path[RUN_PARTS_PATH_ROOM]);
-// Does run-parts (and cron, in /etc/cron.d) take files with this name?
+// Returns true if run-parts (and cron, in /etc/cron.d) accepts this file name.
 bool run_parts_is_name(const char *name);
-// "a, b and 3 more": the programs in the folder now; "" where it cannot be read or holds none. `size` >= 1.
+// Writes the names of the directory's programs to `out`, as in "a, b and 3 more". The text is empty if there
+// are none or the directory is unreadable. `size` must be at least 1.
 void run_parts_list(const char *folder, char *out, size_t size);
 
 #endif

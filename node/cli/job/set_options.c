@@ -12,7 +12,7 @@
 #include "node/cli/output/print.h"
 #include "node/io/clock.h"
 
-// Keys that stand in place of each other.
+// Groups of keys in which setting one key removes the others.
 static const char *const TIMES[] = {"cron", "daily", "weekly", "every", "at", NULL};
 static const char *const COMMANDS[] = {"run", "shell", NULL};
 
@@ -24,7 +24,7 @@ static struct job_file_entry *find_entry(const struct job_file_node *map, const 
     return NULL;
 }
 
-// False: it has none such.
+// Removes `key` from the map. Returns false if it is not present.
 static bool remove_key(struct job_file_node *map, const char *key)
 {
     struct job_file_entry *entry = find_entry(map, key);
@@ -59,12 +59,12 @@ static int unset(const struct command_line *line, const char *typed, struct job_
         return refuse_unset(line, option.text);
     if (strcmp(of.key, "daily") == 0 || strcmp(of.key, "weekly") == 0)
         of.key = "cron";
-    if (strcmp(of.key, "event") == 0 && of.part && !find_entry(job, "event"))
-        of.key = "file"; // they share options
-    const char *part = dot ? dot + 1 : of.part;
+    if (strcmp(of.key, "event") == 0 && of.subkey && !find_entry(job, "event"))
+        of.key = "file"; // event and file triggers share options
+    const char *part = dot ? dot + 1 : of.subkey;
     struct job_file_entry *entry = find_entry(job, of.key);
     if (!entry || (part && !remove_key(entry->value, part)))
-        print_notice("--unset %.60s: the job has none", typed);
+        print_notice("--unset %.60s: the job does not have this setting", typed);
     else if (!part || !entry->value->count)
         remove_key(job, of.key);
     return COMMAND_DONE;
@@ -72,11 +72,12 @@ static int unset(const struct command_line *line, const char *typed, struct job_
 
 // ---- the other options ----
 
-static void remove_rivals(struct job_file_node *job, const struct job_file_node *changes,
-                          const char *const *keys)
+static void remove_replaced(struct job_file_node *job, const struct job_file_node *changes,
+                            const char *const *keys)
 {
     bool is_named = false;
-    // A map without its period changes how the job's own is counted, and names no time.
+    // An `every` map without a period only modifies the existing interval, so it does not replace other
+    // triggers.
     for (const char *const *key = keys; *key; key++) {
         const struct job_file_node *value = job_file_find(changes, *key);
         is_named |= value && (value->kind != JOB_FILE_MAP || job_file_find(value, "period"));
@@ -86,33 +87,34 @@ static void remove_rivals(struct job_file_node *job, const struct job_file_node 
             remove_key(job, *key);
 }
 
-static int lay_over(struct arena *arena, const struct job_file_entry *change, struct job_file_node *job)
+static int merge_key(struct arena *arena, const struct job_file_entry *change, struct job_file_node *job)
 {
-    struct job_file_entry *had = find_entry(job, change->key);
-    if (had && change->value->kind == JOB_FILE_MAP && had->value->kind == JOB_FILE_LIST)
-        return print_failure("it has several `%s`, and the options do not say which; `katydid edit` can",
-                             change->key);
-    if (!had || change->value->kind != JOB_FILE_MAP ||
-        (had->value = job_keys_expand(job_keys_find(had->key), had->value, arena))->kind != JOB_FILE_MAP) {
+    struct job_file_entry *old = find_entry(job, change->key);
+    if (old && change->value->kind == JOB_FILE_MAP && old->value->kind == JOB_FILE_LIST)
+        return print_failure(
+            "the job has several `%s` entries, so the options are ambiguous; use `katydid edit`",
+            change->key);
+    if (!old || change->value->kind != JOB_FILE_MAP ||
+        (old->value = job_keys_expand(job_keys_find(old->key), old->value, arena))->kind != JOB_FILE_MAP) {
         put_key(arena, job, change);
         return COMMAND_DONE;
     }
     if (strcmp(change->key, "every") == 0)
-        remove_key(had->value, "anchor"); // it comes back where the period stays
+        remove_key(old->value, "anchor"); // restored later if the period is unchanged
     for (size_t i = 0; i < change->value->count; i++)
-        put_key(arena, had->value, &change->value->entries[i]);
+        put_key(arena, old->value, &change->value->entries[i]);
     return COMMAND_DONE;
 }
 
-// Times that are typed are of the zone of the job, as they are with --zone.
+// Converts the options to a tree. Times are interpreted in the job's zone unless --zone is given.
 static int read_changes(const struct command_line *line, const struct job_file_node *job, struct arena *arena,
                         struct job_file_node *changes)
 {
     static const struct command_option ZONE = {.name = "zone"};
     const struct job_file_node *zone = job_file_find(job, "zone");
     struct command_line zoned = *line;
-    if (zone) { // behind one that was typed, which is found first
-        zoned.values = arena_take(arena, ++zoned.value_count, sizeof *zoned.values);
+    if (zone) { // append the job's zone last, so that an explicit --zone wins
+        zoned.values = arena_alloc(arena, ++zoned.value_count, sizeof *zoned.values);
         for (size_t i = 0; i < line->value_count; i++)
             zoned.values[i] = line->values[i];
         zoned.values[line->value_count] = (struct command_value){&ZONE, zone->text};
@@ -127,16 +129,16 @@ static int change(const struct command_line *line, struct arena *arena, struct j
     for (size_t i = 0; (typed = command_line_find_nth(line, "unset", i)); i++)
         RETURN_IF_ERROR(unset(line, typed, job));
     RETURN_IF_ERROR(read_changes(line, job, arena, changes));
-    remove_rivals(job, changes, TIMES);
-    remove_rivals(job, changes, COMMANDS);
+    remove_replaced(job, changes, TIMES);
+    remove_replaced(job, changes, COMMANDS);
     if (!find_entry(job, "at") && !find_entry(changes, "at"))
         remove_key(job, "expires");
     for (size_t i = 0; i < changes->count; i++)
-        RETURN_IF_ERROR(lay_over(arena, &changes->entries[i], job));
+        RETURN_IF_ERROR(merge_key(arena, &changes->entries[i], job));
     return COMMAND_DONE;
 }
 
-// ---- the whole ----
+// ---- building the new job ----
 
 static int read_before(const struct definition *before, struct arena *arena, struct job_file_node **ret_job)
 {
@@ -156,10 +158,9 @@ int set_options_read(const struct command_line *line, const struct definition *b
                      struct job_schema_job *ret_job)
 {
     const struct zone_file zone = zone_file_local();
-    arena->ceiling = SIZE_MAX; // the sizes of a definition and of argv bound it
+    arena->ceiling = SIZE_MAX; // already bounded by the definition and argv
     const struct job_schema_context context = {.zone = arena_text(arena, bytes_of_text(zone.name)),
-                                               .user_hint =
-                                                   "a job needs a user: say another with --user NAME",
+                                               .user_hint = "a job needs a user: set one with --user NAME",
                                                .now_ms = clock_wall_ms()};
     struct job_schema_job job = {0};
     struct job_file_node *map = NULL;
@@ -169,7 +170,7 @@ int set_options_read(const struct command_line *line, const struct definition *b
     RETURN_IF_ERROR(read_before(before, arena, &map));
     RETURN_IF_ERROR(change(line, arena, map));
     if (!job_schema_read(map, &context, arena, &job, &error))
-        return add_options_refuse(&error);
+        return add_options_print_error(&error);
     job_change_keep_anchors(&job, before);
     *ret_job = job;
     return COMMAND_DONE;

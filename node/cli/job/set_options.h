@@ -1,15 +1,15 @@
-// set_options.h - a job as it is, and the options of `set`, become the job as it is to be.
+// set_options.h - applies the options of `set` to an existing job.
 //
-// Both are trees of a job file (job_yaml.h, add_options.h), laid over each other, so that `set` knows
-// whatever `add` does. A map takes the keys that are named and keeps its others; all else is replaced. Times
-// stand in place of all times, a command in place of the command.
+// The job and the options are both converted to job-file trees (job_yaml.h, add_options.h) and merged, so
+// `set` supports every option of `add`. Maps are merged key by key; all other values are replaced. A new time
+// trigger replaces all time triggers, and a new command replaces the old one.
 #ifndef NODE_CLI_JOB_SET_OPTIONS_H
 #define NODE_CLI_JOB_SET_OPTIONS_H
 
 #include "node/cli/command_line.h"
 #include "node/cli/job/job_schema.h"
 
-// What comes out lives in the arena. A command_status, said on stderr.
+// Builds the changed job in `arena`. Returns a command_status and prints errors to stderr.
 int set_options_read(const struct command_line *line, const struct definition *before, struct arena *arena,
                      struct job_schema_job *ret_job) WARN_UNUSED;
 

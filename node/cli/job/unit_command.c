@@ -13,11 +13,11 @@
 
 struct line {
     const char *key;
-    const char *prefixes;                        // of "-+!:@"
-    const char *words[LIMIT_ARGUMENT_COUNT_MAX]; // as the program gets them, unless `is_late`
+    const char *prefixes;                        // systemd's prefix characters, from "-+!:@"
+    const char *words[LIMIT_ARGUMENT_COUNT_MAX]; // final arguments; incomplete if `is_late`
     size_t count;
-    struct buffer shell; // the same for the shell
-    bool is_late;        // it has a variable that is known only when it runs
+    struct buffer shell; // the arguments, quoted for the shell
+    bool is_late;        // uses a variable that is known only at run time
     const char *problem;
 };
 
@@ -25,10 +25,10 @@ struct script {
     struct carried_job *job;
     struct unit_file *service;
     struct arena *arena;
-    bool has_files;     // of variables: then none is known now
+    bool has_files;     // has EnvironmentFile=, so no variable is known at import
     struct line *lines; // owned
     size_t count, capacity;
-    size_t size_bytes; // of the lines that are read
+    size_t size_bytes; // total size of the lines read so far
 };
 
 // ---- variables ----
@@ -43,12 +43,12 @@ static bool is_name(const char *text, size_t size)
     return size && strspn(text, NAME_LETTERS) == size && !strchr("0123456789", *text);
 }
 
-// `plain`: NULL if only the shell can say it.
+// Appends an argument in both forms. `plain` is NULL if the argument needs shell expansion.
 static void add_word(struct line *line, const char *plain, const char *for_shell)
 {
     if (line->count == COUNT_OF(line->words) ||
         line->shell.size + strlen(for_shell) > LIMIT_DEFINITION_SIZE_MAX) {
-        line->problem = "it has more or longer arguments than a job may have";
+        line->problem = "the arguments are too many or too long for a job";
         return;
     }
     buffer_add_text(&line->shell, line->count ? " " : "");
@@ -70,8 +70,8 @@ static void add_joined(const struct script *script, struct line *line, const cha
 {
     struct arena *arena = script->arena;
     struct buffer known = {0};
-    const char *before = ""; // for the shell, up to the last variable that is not known
-    while (*word && known.size + strlen(before) <= LIMIT_DEFINITION_SIZE_MAX) { // else it is refused
+    const char *before = ""; // shell text up to the last unresolved variable
+    while (*word && known.size + strlen(before) <= LIMIT_DEFINITION_SIZE_MAX) { // longer text is rejected
         size_t size = text_starts_with(word, "${") ? strcspn(word + 2, "}") : 0;
         if (!size || !word[2 + size] || !is_name(word + 2, size)) {
             buffer_add_u8(&known, (uint8_t)*word);
@@ -82,11 +82,12 @@ static void add_joined(const struct script *script, struct line *line, const cha
         if (value)
             buffer_add_text(&known, value);
         else
-            before = wording_format(arena, "%s%s\"${%s}\"", before,
-                                    known.size ? wording_quote(arena, wording_of(arena, &known)) : "", name);
+            before = wording_format(
+                arena, "%s%s\"${%s}\"", before,
+                known.size ? wording_quote(arena, wording_from_buffer(arena, &known)) : "", name);
         word += size + 3;
     }
-    const char *rest = wording_of(arena, &known);
+    const char *rest = wording_from_buffer(arena, &known);
     add_word(line, *before ? NULL : rest,
              wording_format(arena, "%s%s", before, *rest || !*before ? wording_quote(arena, rest) : ""));
 }
@@ -103,7 +104,7 @@ static void add_argument(const struct script *script, struct line *line, const c
         add_joined(script, line, word);
 }
 
-static bool take_alone(const char **text, const char *word)
+static bool consume_word(const char **text, const char *word)
 {
     const char *start = *text + strspn(*text, " \t");
     if (!text_starts_with(start, word) || !strchr(" \t", start[strlen(word)]))
@@ -112,12 +113,12 @@ static bool take_alone(const char **text, const char *word)
     return true;
 }
 
-// Up to the end, or to a semicolon that stands alone.
+// Parses one command, up to the end of the text or a standalone semicolon.
 static void read_line(const struct script *script, struct line *line, const char **text)
 {
-    for (size_t index = 0; !line->problem && !take_alone(text, ";"); index++) {
+    for (size_t index = 0; !line->problem && !consume_word(text, ";"); index++) {
         const char *word = ";";
-        int outcome = take_alone(text, "\\;") ? 0 : unit_value_word(script->arena, text, &word);
+        int outcome = consume_word(text, "\\;") ? 0 : unit_value_word(script->arena, text, &word);
         if (outcome == UNIT_VALUE_END)
             return;
         if (index == 0) {
@@ -127,12 +128,12 @@ static void read_line(const struct script *script, struct line *line, const char
         word = unit_file_expand(script->service, word);
         if (outcome || !word)
             line->problem =
-                outcome ? "a quote is not closed" : "it has a specifier that only systemd can fill in";
+                outcome ? "a quote is not closed" : "it has a specifier that only systemd can expand";
         else if (index == 0 && (!*word || strchr(line->prefixes, '|') || (*word != '/' && strchr(word, '/'))))
-            line->problem = "it begins neither with a path from / on nor with the name of a program";
+            line->problem = "it must start with an absolute path or a program name";
         else if (index == 1 && strchr(line->prefixes, '@'))
-            carried_lose(script->job, "%s=@: the program gets its own path as its name, not %s", line->key,
-                         word);
+            carried_note_dropped(script->job, "%s=@: the program gets its own path as its name, not %s",
+                                 line->key, word);
         else
             add_argument(script, line, word);
     }
@@ -147,7 +148,7 @@ static const char *read_lines(struct script *script, const char *key)
             *line = (struct line){.key = key, .prefixes = ""};
             read_line(script, line, &text);
             if ((script->size_bytes += line->shell.size) > LIMIT_DEFINITION_SIZE_MAX)
-                return "its command lines are longer than those of a job may be";
+                return "its command lines are too long for a job";
             if (line->problem || !line->count)
                 return wording_format(script->arena, "%s=%s: %s", key, setting->value,
                                       line->problem ? line->problem : "a command is missing");
@@ -156,28 +157,29 @@ static const char *read_lines(struct script *script, const char *key)
     return NULL;
 }
 
-// ---- the shell's text ----
+// ---- generating the shell script ----
 
 static bool wants_root(const struct script *script, const struct line *line)
 {
     return !script->service->manager->user && strpbrk(line->prefixes, "+!") && !strstr(line->prefixes, "!!");
 }
 
-// The shell has its own of some programs, and reads some words as its language.
-static bool is_shells_own(const char *program)
+// Returns true if the shell would treat `program` as a builtin or keyword.
+static bool is_builtin(const char *program)
 {
     return wording_is_among(program,
                             "echo printf test [ kill pwd time cd exit exec eval set export . if for while");
 }
 
-// `user`: whom root becomes for lines that do not ask for its rights; NULL: nobody.
+// Appends one command to the script. If `user` is not NULL, a command that does not need root runs as that
+// user.
 static void add_line(const struct script *script, const struct line *line, const char *user,
                      struct buffer *out)
 {
     if (user && !wants_root(script, line))
         buffer_add_text(
             out, wording_format(script->arena, "runuser -p -u %s -- ", wording_quote(script->arena, user)));
-    else if (is_shells_own(line->words[0]))
+    else if (is_builtin(line->words[0]))
         buffer_add_text(out, "env ");
     buffer_add(out, line->shell.data, line->shell.size);
     if (strchr(line->prefixes, '-'))
@@ -191,22 +193,21 @@ static void add_file(const struct script *script, const char *value, struct buff
 {
     const char *path = unit_file_expand(script->service, value + (*value == '-'));
     if (!path || *path != '/' || strpbrk(path, "*?[")) {
-        carried_lose(script->job, "EnvironmentFile=%s", value);
+        carried_note_dropped(script->job, "EnvironmentFile=%s", value);
         return;
     }
-    carried_lose(
-        script->job,
-        "EnvironmentFile=%s is read by the shell, as %s: a value with blanks or $ needs quotes there", value,
-        script->job->definition.user);
+    carried_note_dropped(
+        script->job, "EnvironmentFile=%s is read by the shell, as %s: quote values that contain spaces or $",
+        value, script->job->definition.user);
     path = wording_quote(script->arena, path);
     if (*value == '-')
         buffer_add_text(out, wording_format(script->arena, "[ ! -e %s ] || ", path));
     buffer_add_text(out, wording_format(script->arena, "{ set -a; . %s; set +a; }\n", path));
 }
 
-// Where a line asks for root's rights the job is root's, and all else stays the user's. Returns that user;
-// NULL: no line does.
-static const char *lend_root(const struct script *script)
+// Switches the job to root if any line requires root privileges. Returns the original user, who runs the
+// other lines, or NULL if no switch is needed.
+static const char *switch_to_root(const struct script *script)
 {
     struct carried_job *job = script->job;
     size_t index = 0;
@@ -215,13 +216,13 @@ static const char *lend_root(const struct script *script)
     if (index == script->count || strcmp(job->definition.user, "root") == 0)
         return NULL;
     const char *user = wording_format(script->arena, "%s", job->definition.user);
-    const struct passwd *entry = job->machine->is_here ? getpwnam(user) : NULL;
+    const struct passwd *entry = job->machine->is_local ? getpwnam(user) : NULL;
     const char *home = entry ? wording_format(script->arena, "%s", entry->pw_dir) : NULL;
     const char *const variables[][2] = {{"USER", user}, {"LOGNAME", user}, {"HOME", home}};
     for (size_t i = 0; i < COUNT_OF(variables); i++)
         if (!carried_find_variable(job, variables[i][0]) &&
             !(variables[i][1] && carried_set_variable(job, variables[i][0], variables[i][1])))
-            carried_lose(job, "%s is that of root, not of %s", variables[i][0], user);
+            carried_note_dropped(job, "%s is that of root, not of %s", variables[i][0], user);
     job->definition.directory = job->definition.directory ? job->definition.directory : home;
     snprintf(job->definition.user, sizeof job->definition.user, "root");
     return user;
@@ -230,7 +231,7 @@ static const char *lend_root(const struct script *script)
 static const char *write_shell(const struct script *script, const char *first)
 {
     struct buffer out = {0};
-    const char *user = lend_root(script);
+    const char *user = switch_to_root(script);
     buffer_add_text(&out, "set -ef\n");
     buffer_add_text(&out, first ? first : "");
     for (struct unit_file_setting *file = NULL;
@@ -238,7 +239,7 @@ static const char *write_shell(const struct script *script, const char *first)
         add_file(script, file->value, &out);
     for (size_t i = 0; i < script->count; i++)
         add_line(script, &script->lines[i], user, &out);
-    return wording_of(script->arena, &out);
+    return wording_from_buffer(script->arena, &out);
 }
 
 static void write_command(const struct script *script, const char *first)
@@ -249,7 +250,7 @@ static void write_command(const struct script *script, const char *first)
         definition->shell = write_shell(script, first);
         return;
     }
-    const char **argv = arena_take(script->arena, line->count, sizeof *argv);
+    const char **argv = arena_alloc(script->arena, line->count, sizeof *argv);
     memcpy(argv, line->words, line->count * sizeof *argv);
     definition->argv = argv;
     definition->argument_count = line->count;

@@ -1,18 +1,19 @@
-// unit_command.h - the command lines of a service as the command of a job.
+// unit_command.h - converts the Exec...= lines of a systemd service to the command of a job.
 //
-// One plain line stays a list of arguments. Several, or what needs the run's environment, become lines for
-// the shell, which end at the first that fails. systemd's rules hold, not the shell's: nothing is a pattern,
-// `$NAME` alone is cut into words, `${NAME}` never is. Variables of Environment= are put in at once. An
-// EnvironmentFile= is read when the job runs and never copied: it often holds secrets, and every member sees
-// a definition. Source: systemd.service(5), "Command lines".
+// A single plain line becomes an argument list. Several lines, or lines that need run-time variables, become
+// a shell script that stops at the first failure. The script keeps systemd's rules: no globbing, a lone
+// `$NAME` is split into words, and `${NAME}` is not. Variables from Environment= are substituted at import.
+// An EnvironmentFile= is read at run time and never copied, because it often holds secrets and every node can
+// read a definition. Source: systemd.service(5), "Command lines".
 #ifndef NODE_CLI_JOB_UNIT_COMMAND_H
 #define NODE_CLI_JOB_UNIT_COMMAND_H
 
 #include "node/cli/job/carried.h"
 #include "node/cli/job/unit_file.h"
 
-// Sets the command of `job`, whose user and environment are set; it becomes root's where a line asks for
-// root's rights. `first`: NULL, or lines for the shell that go before. NULL, or why there can be none.
+// Sets the command of `job`, whose user and environment must already be set. The job's user becomes root if a
+// line requires root privileges. `first` is shell code to run before the command, or NULL. Returns NULL, or
+// an error message.
 const char *unit_command_set(struct carried_job *job, struct unit_file *service, const char *first);
 
 #endif

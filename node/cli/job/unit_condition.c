@@ -6,7 +6,7 @@
 #include "node/cli/job/wording.h"
 #include "proto/text.h"
 
-// The characters of a pattern keep their meaning, all others lose theirs.
+// Quotes a glob pattern for the shell, leaving only its wildcard characters unquoted.
 static const char *quote_pattern(struct arena *arena, const char *pattern)
 {
     const char *quoted = "";
@@ -28,8 +28,8 @@ static const char *test_of(struct arena *arena, const char *what, const char *va
         if (strcmp(what, FLAGS[i][0]) == 0)
             return wording_format(arena, "test %s %s", FLAGS[i][1], path);
     if (wording_is_among(what, "FileNotEmpty FileIsExecutable"))
-        return wording_format(arena, "test -f %s -a -%c %s", path, wording_ends(what, "Empty") ? 's' : 'x',
-                              path);
+        return wording_format(arena, "test -f %s -a -%c %s", path,
+                              wording_ends_with(what, "Empty") ? 's' : 'x', path);
     if (strcmp(what, "DirectoryNotEmpty") == 0)
         return wording_format(arena, "test -n \"$(ls %s/ 2>/dev/null)\"", path); // hidden files do not count
     if (strcmp(what, "PathExistsGlob") == 0)

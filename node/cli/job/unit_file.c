@@ -14,11 +14,11 @@
 #include "node/core/calendar/ascii.h"
 #include "proto/text.h"
 
-enum { LINE_COUNT_MAX = 2000 }; // that say something; the longest of Debian have a hundred
+enum { LINE_COUNT_MAX = 2000 }; // excluding comments; Debian's longest units have about 100
 
 static const char NAME_LETTERS[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789:_.@-\\";
 
-// ---- where units lie ----
+// ---- search path ----
 
 static void add_folders(struct unit_file_manager *manager, const char *list)
 {
@@ -49,10 +49,10 @@ void unit_file_set_folders(struct unit_file_manager *manager, const char *first)
         add_folders(manager, manager->user ? USER : SYSTEM);
 }
 
-// A folder's name or a unit's may hold what glob gives a meaning; units often have a backslash.
-static const char *literal(struct arena *arena, const char *text)
+// Escapes glob characters in a directory or unit name. Unit names often contain a backslash.
+static const char *escape_glob(struct arena *arena, const char *text)
 {
-    char *out = arena_take(arena, 2 * strlen(text) + 1, 1), *end = out;
+    char *out = arena_alloc(arena, 2 * strlen(text) + 1, 1), *end = out;
     for (; *text; *end++ = *text++)
         if (strchr("\\*?[", *text))
             *end++ = '\\';
@@ -62,7 +62,7 @@ static const char *literal(struct arena *arena, const char *text)
 static void each_in(struct arena *arena, const char *folder, const char *pattern, glob_t *ret)
 {
     *ret = (glob_t){0};
-    (void)glob(wording_format(arena, "%s/%s", literal(arena, folder), pattern), 0, NULL, ret);
+    (void)glob(wording_format(arena, "%s/%s", escape_glob(arena, folder), pattern), 0, NULL, ret);
 }
 
 void unit_file_each(const struct unit_file_manager *manager, const char *pattern,
@@ -88,25 +88,25 @@ static const char *find_path(const struct unit_file_manager *manager, const char
     return NULL;
 }
 
-// "a@.timer" of "a@b.timer"; of others the name itself.
+// Returns the template of an instance ("a@.timer" for "a@b.timer"), or any other name unchanged.
 static const char *template_of(struct arena *arena, const char *name)
 {
     const char *at = strchr(name, '@');
     return at ? wording_format(arena, "%.*s%s", (int)(at + 1 - name), name, strrchr(name, '.')) : name;
 }
 
-// ---- what a file says ----
+// ---- parsing ----
 
 static bool is_timing(const struct unit_file_setting *setting)
 {
     return strcmp(setting->section, "Timer") == 0 &&
            (strcmp(setting->key, "OnCalendar") == 0 ||
-            (text_starts_with(setting->key, "On") && wording_ends(setting->key, "Sec")));
+            (text_starts_with(setting->key, "On") && wording_ends_with(setting->key, "Sec")));
 }
 
-// An empty value takes back what its key said before; of times, conditions and asserts what all of their kind
-// said. Of dependencies it takes back nothing.
-static bool takes_back(const struct unit_file_setting *empty, const struct unit_file_setting *earlier)
+// Returns true if the empty assignment `empty` resets `earlier`. It resets its own key, or the entire group
+// for timer, Condition and Assert settings. Dependencies are never reset.
+static bool resets(const struct unit_file_setting *empty, const struct unit_file_setting *earlier)
 {
     if (wording_is_among(empty->key,
                          "Wants Requires Requisite BindsTo Conflicts OnFailure OnSuccess After Before"))
@@ -116,25 +116,26 @@ static bool takes_back(const struct unit_file_setting *empty, const struct unit_
            (text_starts_with(empty->key, "Assert") && text_starts_with(earlier->key, "Assert"));
 }
 
-// Sections of other types of units say nothing, and [Install] only to `systemctl enable`.
-static bool counts(const struct unit_file *unit, const char *section)
+// Returns true if `section` is relevant to this unit. Sections of other unit types are ignored, and [Install]
+// matters only to `systemctl enable`.
+static bool is_relevant(const struct unit_file *unit, const char *section)
 {
     return strcmp(section, "Unit") == 0 ||
-           strcmp(section, wording_ends(unit->name, ".timer") ? "Timer" : "Service") == 0;
+           strcmp(section, wording_ends_with(unit->name, ".timer") ? "Timer" : "Service") == 0;
 }
 
 static void add_setting(struct unit_file *unit, const char *section, const char *line)
 {
     struct arena *arena = unit->manager->arena;
     const char *equals = strchr(line, '=');
-    if (!equals || !counts(unit, section))
+    if (!equals || !is_relevant(unit, section))
         return;
-    struct unit_file_setting *setting = arena_take(arena, 1, sizeof *setting), **link = &unit->settings;
+    struct unit_file_setting *setting = arena_alloc(arena, 1, sizeof *setting), **link = &unit->settings;
     *setting = (struct unit_file_setting){.section = section,
                                           .key = wording_trim(arena, line, (size_t)(equals - line)),
                                           .value = wording_trim(arena, equals + 1, strlen(equals + 1))};
     while (*link) {
-        if (!*setting->value && takes_back(setting, *link))
+        if (!*setting->value && resets(setting, *link))
             *link = (*link)->next;
         else
             link = &(*link)->next;
@@ -151,21 +152,21 @@ static bool is_continued(const char *line)
     return count % 2;
 }
 
-// A line with those that continue it; comments between them are passed over.
-static const char *take_line(struct arena *arena, const char **text)
+// Returns the next logical line, joining continuation lines and skipping comments.
+static const char *next_line(struct arena *arena, const char **text)
 {
-    struct buffer whole = {0};
+    struct buffer joined = {0};
     while (**text) {
-        const char *line = wording_take_line(arena, text);
+        const char *line = wording_next_line(arena, text);
         char first = line[strspn(line, " \t")];
         if (first == '#' || first == ';')
             continue;
-        buffer_add_text(&whole, line);
+        buffer_add_text(&joined, line);
         if (!is_continued(line))
             break;
-        whole.data[whole.size - 1] = ' ';
+        joined.data[joined.size - 1] = ' ';
     }
-    const char *line = wording_of(arena, &whole);
+    const char *line = wording_from_buffer(arena, &joined);
     return wording_trim(arena, line, strlen(line));
 }
 
@@ -173,18 +174,18 @@ static const char *read_file(struct unit_file *unit, const char *path)
 {
     struct arena *arena = unit->manager->arena;
     struct stat status;
-    if (stat(path, &status) == 0 && !S_ISREG(status.st_mode)) // a pipe would never end
-        return S_ISCHR(status.st_mode) ? NULL : wording_format(arena, "%s: it is no file", path);
+    if (stat(path, &status) == 0 && !S_ISREG(status.st_mode)) // reading a pipe could block forever
+        return S_ISCHR(status.st_mode) ? NULL : wording_format(arena, "%s: not a regular file", path);
     const char *text, *section = "", *why = wording_read_file(arena, path, &text);
     if (why)
         return wording_format(arena, "%s: %s", path, why);
     text += text_starts_with(text, "\xef\xbb\xbf") ? 3 : 0;
     for (size_t count = 0; *text; count++) {
-        const char *line = take_line(arena, &text);
+        const char *line = next_line(arena, &text);
         if (count == LINE_COUNT_MAX)
             return wording_format(arena, "%s: more than %d lines", path, LINE_COUNT_MAX);
         if ((unit->size_bytes += strlen(line)) > LIMIT_DEFINITION_SIZE_MAX)
-            return wording_format(arena, "%s: the unit says more than a job can hold", path);
+            return wording_format(arena, "%s: the unit is too large for a job", path);
         if (*line == '[')
             section = wording_trim(arena, line + 1, strcspn(line + 1, "]"));
         else
@@ -196,7 +197,7 @@ static const char *read_file(struct unit_file *unit, const char *path)
 // ---- drop-ins ----
 
 struct drop_ins {
-    const char **paths; // owned; by the names of the files
+    const char **paths; // sorted by file name; owned
     size_t count, capacity;
 };
 
@@ -251,7 +252,7 @@ const char *unit_file_load(const struct unit_file_manager *manager, const char *
     const char *type = strrchr(name, '.');
     *ret = (struct unit_file){.manager = manager, .name = name};
     if (!type || type == name || name[strspn(name, NAME_LETTERS)] || strchr(type, '@'))
-        return wording_format(manager->arena, "%s is no name of a unit", name);
+        return wording_format(manager->arena, "%s is not a valid unit name", name);
     ret->path = find_path(manager, name);
     if (!ret->path)
         ret->path = find_path(manager, template_of(manager->arena, name));
@@ -297,10 +298,10 @@ bool unit_file_is_on(struct unit_file *unit, const char *key)
 
 // ---- specifiers ----
 
-// What systemd-escape(1) made of a text, undone.
+// Reverses the escaping of systemd-escape(1).
 static const char *unescape(struct arena *arena, const char *text)
 {
-    char *out = arena_take(arena, strlen(text) + 1, 1), *end = out;
+    char *out = arena_alloc(arena, strlen(text) + 1, 1), *end = out;
     for (unsigned byte; *text; text++) {
         bool is_code = text_starts_with(text, "\\x") && strspn(text + 2, "0123456789abcdefABCDEF") >= 2 &&
                        sscanf(text + 2, "%2x", &byte) == 1;
@@ -310,7 +311,7 @@ static const char *unescape(struct arena *arena, const char *text)
     return out;
 }
 
-static const char *specify_name(const struct unit_file *unit, char letter)
+static const char *name_specifier(const struct unit_file *unit, char letter)
 {
     struct arena *arena = unit->manager->arena;
     const char *stem = wording_trim(arena, unit->name, (size_t)(strrchr(unit->name, '.') - unit->name));
@@ -332,8 +333,9 @@ static const char *specify_name(const struct unit_file *unit, char letter)
     return strchr(LETTERS, letter) ? values[strchr(LETTERS, letter) - LETTERS] : NULL;
 }
 
-// These are of the manager, whichever User= a service names.
-static const char *specify_manager(const struct unit_file_manager *manager, char letter)
+// Expands a specifier that depends on the systemd instance, regardless of the service's User=. Returns NULL
+// if it is unknown.
+static const char *manager_specifier(const struct unit_file_manager *manager, char letter)
 {
     static const char *const PLACES[][3] = {{"S", "/var/lib", "/.local/state"},
                                             {"C", "/var/cache", "/.cache"},
@@ -356,13 +358,13 @@ static const char *specify_manager(const struct unit_file_manager *manager, char
     return NULL;
 }
 
-static const char *specify(const struct unit_file *unit, char letter)
+static const char *resolve_specifier(const struct unit_file *unit, char letter)
 {
     char host[256] = "";
     if ((letter == 'H' || letter == 'l') && gethostname(host, sizeof host - 1) == 0)
         return wording_trim(unit->manager->arena, host, strcspn(host, letter == 'l' ? "." : ""));
-    const char *value = specify_name(unit, letter);
-    return value ? value : specify_manager(unit->manager, letter);
+    const char *value = name_specifier(unit, letter);
+    return value ? value : manager_specifier(unit->manager, letter);
 }
 
 const char *unit_file_expand(const struct unit_file *unit, const char *text)
@@ -375,10 +377,10 @@ const char *unit_file_expand(const struct unit_file *unit, const char *text)
             text += text_starts_with(text, "%%");
             continue;
         }
-        const char *value = specify(unit, *++text);
+        const char *value = resolve_specifier(unit, *++text);
         buffer_add_text(&out, value ? value : "");
         is_known &= value != NULL;
     }
-    const char *expanded = wording_of(unit->manager->arena, &out);
+    const char *expanded = wording_from_buffer(unit->manager->arena, &out);
     return is_known ? expanded : NULL;
 }

@@ -15,8 +15,8 @@
 
 struct timer {
     const char *name;
-    const char *link;   // by which it is enabled; NULL: it is not
-    bool is_by_package; // such a link lies where `systemctl disable` does not look
+    const char *link;   // symlink that enables the timer, or NULL if disabled
+    bool is_by_package; // enabled by a link that `systemctl disable` does not remove
     bool is_chosen;
 };
 
@@ -26,10 +26,10 @@ struct search {
     bool may_delegate;
     struct timer *timers; // owned
     size_t count, capacity;
-    struct buffer to_disable, to_mask; // names
+    struct buffer to_disable, to_mask; // space-separated timer names
 };
 
-// ---- which timers ----
+// ---- selecting timers ----
 
 static struct timer *get_timer(struct search *search, const char *name)
 {
@@ -41,7 +41,7 @@ static struct timer *get_timer(struct search *search, const char *name)
     return timer;
 }
 
-static void note_link(void *context, const char *path)
+static void record_link(void *context, const char *path)
 {
     struct search *search = context;
     struct timer *timer = get_timer(search, strrchr(path, '/') + 1);
@@ -56,32 +56,34 @@ static void choose_file(void *context, const char *path)
     get_timer(context, strrchr(path, '/') + 1)->is_chosen = true;
 }
 
-// By its folder: the file itself is often a link to elsewhere.
-static bool is_of_user(struct arena *arena, const char *folder)
+// Returns true if `folder` holds user units. The directory is checked because the unit file is often a
+// symlink.
+static bool is_user_unit_dir(struct arena *arena, const char *folder)
 {
     AUTO_FREE char *real = realpath(folder, NULL);
     return real && strstr(wording_format(arena, "%s/", real), "/systemd/user/");
 }
 
-// Files are looked for beside each other first.
+// Selects the timer file `what`, or all timers in that directory, and puts the directory first on the search
+// path. Returns NULL, or an error message.
 static const char *choose_path(struct search *search, const char *what)
 {
     struct arena *arena = search->manager.arena;
     struct stat status;
     if (stat(what, &status) != 0)
         return wording_format(arena, "%s: %s", what, strerror(errno));
-    if (!S_ISDIR(status.st_mode) && !wording_ends(what, ".timer"))
+    if (!S_ISDIR(status.st_mode) && !wording_ends_with(what, ".timer"))
         return wording_format(
-            arena, "%s is no timer: name the file that ends in .timer, and its service is found beside it",
+            arena, "%s is not a timer: give the .timer file; its service is looked up in the same directory",
             what);
     const char *path =
         strchr(what, '/') || S_ISDIR(status.st_mode) ? what : wording_format(arena, "./%s", what);
     const char *folder = S_ISDIR(status.st_mode)
                              ? path
                              : wording_format(arena, "%.*s", (int)(strrchr(path, '/') - path), path);
-    if (!search->manager.user && is_of_user(arena, folder))
+    if (!search->manager.user && is_user_unit_dir(arena, folder))
         return wording_format(
-            arena, "%s is of a user's systemd, and would run as root; say whose: --user NAME", what);
+            arena, "%s is a user unit and would run as root; give its owner with --user NAME", what);
     const struct unit_file_manager alone = {.arena = arena, .folders = {folder}, .folder_count = 1};
     if (S_ISDIR(status.st_mode))
         unit_file_each(&alone, "*.timer", choose_file, search);
@@ -95,28 +97,28 @@ static const char *choose_path(struct search *search, const char *what)
 static const char *choose(struct search *search, const char *what)
 {
     struct unit_file unit;
-    unit_file_each(&search->manager, "*.wants/*.timer", note_link, search);
-    unit_file_each(&search->manager, "*.requires/*.timer", note_link, search);
+    unit_file_each(&search->manager, "*.wants/*.timer", record_link, search);
+    unit_file_each(&search->manager, "*.requires/*.timer", record_link, search);
     for (size_t i = 0; !what && i < search->count; i++) {
         const char *why = unit_file_load(&search->manager, search->timers[i].name, &unit);
-        search->timers[i].is_chosen = !why || !wording_ends(why, " is masked");
+        search->timers[i].is_chosen = !why || !wording_ends_with(why, " is masked");
     }
     if (!what)
         return NULL;
     if (strchr(what, '/') || wording_is_among(what, ". ..") ||
-        (wording_ends(what, ".timer") && access(what, F_OK) == 0))
+        (wording_ends_with(what, ".timer") && access(what, F_OK) == 0))
         return choose_path(search, what);
     const char *name =
-        wording_ends(what, ".timer") ? what : wording_format(search->manager.arena, "%s.timer", what);
+        wording_ends_with(what, ".timer") ? what : wording_format(search->manager.arena, "%s.timer", what);
     get_timer(search, name)->is_chosen = true;
     return unit_file_load(&search->manager, name, &unit);
 }
 
 // ---- one timer ----
 
-static void lose_link(void *context, const char *path)
+static void drop_link(void *context, const char *path)
 {
-    carried_lose(context, "it starts %s along", strrchr(path, '/') + 1);
+    carried_note_dropped(context, "it also starts %s", strrchr(path, '/') + 1);
 }
 
 static const char *set_service(const struct search *search, struct carried_job *job, const char *name)
@@ -129,38 +131,38 @@ static const char *set_service(const struct search *search, struct carried_job *
         return "with RemainAfterExit= the timer started it only once; a job would do so each time";
     const struct carried_job before = *job;
     why = unit_service_translate(job, &service);
-    unit_file_each(&search->manager, wording_format(job->arena, "%s.wants/*", name), lose_link, job);
-    unit_file_each(&search->manager, wording_format(job->arena, "%s.requires/*", name), lose_link, job);
-    if (!search->may_delegate || (!why && job->lost_count == before.lost_count))
+    unit_file_each(&search->manager, wording_format(job->arena, "%s.wants/*", name), drop_link, job);
+    unit_file_each(&search->manager, wording_format(job->arena, "%s.requires/*", name), drop_link, job);
+    if (!search->may_delegate || (!why && job->dropped_count == before.dropped_count))
         return why;
-    const char *reason = why ? why : job->last_lost;
+    const char *reason = why ? why : job->last_dropped;
     *job = before;
-    carried_remark(job, "systemd goes on running %s, for what a job cannot do (--direct: without it): %s",
-                   name, reason);
+    carried_note(job,
+                 "systemd still runs %s, because a job cannot reproduce this (override with --direct): %s",
+                 name, reason);
     why = unit_file_load(&search->manager, name, &service);
     if (!why)
         unit_service_delegate(job, &service);
     return why;
 }
 
-static void tell_enabling(struct carried_job *job, const struct search *search, const struct timer *timer)
+static void note_enablement(struct carried_job *job, const struct search *search, const struct timer *timer)
 {
-    if (!timer->link && job->machine->is_here)
-        carried_remark(job, "the timer is not enabled on this machine: the job runs what did not run here");
+    if (!timer->link && job->machine->is_local)
+        carried_note(job, "the timer is not enabled on this machine, but the job will run");
     else if (timer->link && !strstr(timer->link, ".target."))
-        carried_remark(job, "the timer ran only once another unit had started (%s); the job always does",
-                       timer->link);
+        carried_note(job, "the timer ran only after another unit had started (%s); the job always runs",
+                     timer->link);
     if (search->manager.user)
-        carried_remark(job,
-                       "it runs also while %s is not logged in, and has no session: no D-Bus, no display",
-                       search->manager.user);
+        carried_note(job, "it also runs while %s is not logged in, and has no session: no D-Bus, no display",
+                     search->manager.user);
 }
 
 static const char *make_job(const struct search *search, const struct timer *timer, const char *stem,
                             struct carried_job *job)
 {
     struct unit_file unit;
-    if (wording_ends(stem, "@"))
+    if (wording_ends_with(stem, "@"))
         return "it is a template; name one of its instances, like NAME@INSTANCE.timer";
     const char *why = unit_file_load(&search->manager, timer->name, &unit);
     if (why)
@@ -169,21 +171,20 @@ static const char *make_job(const struct search *search, const struct timer *tim
         strchr(stem, '@') ? wording_format(job->arena, "%s (%s)", timer->name, unit.path) : unit.path;
     job->definition.note = unit_file_expand(&unit, unit_file_value(&unit, "Description", ""));
     const char *service = unit_file_expand(&unit, unit_file_value(&unit, "Unit", "%N.service"));
-    tell_enabling(job, search, timer);
+    note_enablement(job, search, timer);
     unit_timer_set(job, &unit);
-    unit_service_lose_rest(job, &unit);
+    unit_service_report_unused(job, &unit);
     if (!job->definition.trigger_count)
-        return "it has no time that a job can have";
-    return service ? set_service(search, job, service)
-                   : "Unit= has a specifier that only systemd can fill in";
+        return "it has no schedule that a job supports";
+    return service ? set_service(search, job, service) : "Unit= has a specifier that only systemd can expand";
 }
 
-static void take_timer(struct search *search, const struct timer *timer)
+static void import_timer(struct search *search, const struct timer *timer)
 {
     struct arena *arena = search->manager.arena;
     const char *stem = wording_trim(arena, timer->name, strlen(timer->name) - strlen(".timer"));
     struct carried_job job = carried_begin(search->carried, timer->name);
-    bool is_elsewhere = job.machine->node && !job.machine->is_here; // what is enabled there is not known
+    bool is_elsewhere = job.machine->node && !job.machine->is_local; // its enabled timers are unknown
     const char *user = search->manager.user;
     const char *hint = wording_format(arena, "%s%stimer.%s", user ? wording_name(arena, user, false) : "",
                                       user ? "." : "", stem);
@@ -193,15 +194,15 @@ static void take_timer(struct search *search, const struct timer *timer)
                         wording_format(arena, " %s", wording_quote(arena, timer->name)));
 }
 
-// ---- all of them ----
+// ---- all timers ----
 
-static void tell_off(struct search *search, const char *verb, const char *undo, struct buffer *names)
+static void advise_disable(struct search *search, const char *verb, const char *undo, struct buffer *names)
 {
-    const char *list = wording_of(search->manager.arena, names), *user = search->manager.user;
+    const char *list = wording_from_buffer(search->manager.arena, names), *user = search->manager.user;
     if (*list)
         carried_advise(
             search->carried,
-            "after apply, switch the old timers off%s%s or they run twice (undo: %s): systemctl%s %s --now%s",
+            "after apply, turn off the old timers%s%s or they run twice (undo: %s): systemctl%s %s --now%s",
             user ? ", logged in as " : "", user ? wording_format(search->manager.arena, "%s,", user) : "",
             undo, user ? " --user" : "", verb, list);
 }
@@ -211,31 +212,32 @@ static int compare_timers(const void *a, const void *b)
     return strcmp(((const struct timer *)a)->name, ((const struct timer *)b)->name);
 }
 
-static const char *take_timers(struct carried *carried, const struct unit_import *import, const char *home,
-                               const char *what)
+static const char *import_timers(struct carried *carried, const struct unit_import *import, const char *home,
+                                 const char *what)
 {
     struct search search = {.carried = carried,
                             .manager = {.arena = &carried->arena, .user = import->user, .home = home},
-                            .may_delegate = carried->machine.is_here && !import->user && !import->is_direct};
+                            .may_delegate = carried->machine.is_local && !import->user && !import->is_direct};
     unit_file_set_folders(&search.manager, NULL);
     const char *why = choose(&search, what);
     if (search.count)
         qsort(search.timers, search.count, sizeof *search.timers, compare_timers);
     for (size_t i = 0; i < search.count && !why; i++)
         if (search.timers[i].is_chosen)
-            take_timer(&search, &search.timers[i]);
+            import_timer(&search, &search.timers[i]);
     if (carried->job_count)
         carried_advise(
-            carried, "unlike systemd, a job has the same random delay each time, skips a due time that comes "
-                     "while it runs, and with * for the hour goes on in the hour that the clock repeats");
-    tell_off(&search, "disable", "enable --now", &search.to_disable);
-    tell_off(&search, "mask", "unmask, then start", &search.to_mask);
+            carried,
+            "unlike systemd, a job has the same random delay each time, skips a due time while it is still "
+            "running, and with * for the hour also runs in the hour repeated by daylight saving");
+    advise_disable(&search, "disable", "enable --now", &search.to_disable);
+    advise_disable(&search, "mask", "unmask, then start", &search.to_mask);
     free(search.timers);
     return why;
 }
 
-// Root reads as the user: a link among the user's units may lead to a file with secrets, which the job would
-// then hand over.
+// When run as root, reads the units with the user's privileges. Otherwise a symlink among the user's units
+// could copy a secret file into a job that the user can read.
 const char *unit_import_timers(struct carried *carried, const struct unit_import *import, const char *what)
 {
     const struct passwd *entry = import->user ? getpwnam(import->user) : NULL;
@@ -243,14 +245,15 @@ const char *unit_import_timers(struct carried *carried, const struct unit_import
         return wording_format(&carried->arena, "there is no user %s on this machine", import->user);
     const char *home = entry ? wording_format(&carried->arena, "%s", entry->pw_dir) : NULL;
     if (!entry || geteuid() != 0 || entry->pw_uid == 0)
-        return take_timers(carried, import, home, what);
+        return import_timers(carried, import, home, what);
     uid_t user = entry->pw_uid;
     gid_t group = entry->pw_gid, own_group = getegid();
     if (initgroups(import->user, group) != 0 || setegid(group) != 0 || seteuid(user) != 0)
-        return wording_format(&carried->arena, "cannot read with the rights of %s: %s", import->user,
+        return wording_format(&carried->arena, "cannot read with the permissions of %s: %s", import->user,
                               strerror(errno));
-    const char *why = take_timers(carried, import, home, what);
+    const char *why = import_timers(carried, import, home, what);
     if (seteuid(0) != 0 || setegid(own_group) != 0)
         return strerror(errno);
-    return why ? wording_format(&carried->arena, "%s (read with the rights of %s)", why, import->user) : NULL;
+    return why ? wording_format(&carried->arena, "%s (read with the permissions of %s)", why, import->user)
+               : NULL;
 }

@@ -13,7 +13,7 @@
 
 enum { STOP_MS_DEFAULT = 90 * 1000 };
 
-// ---- settings of one value: true if the job now does the same ----
+// ---- single-value settings: each returns true if the job reproduces the setting ----
 
 static bool set_nice(struct carried_job *job, const char *value)
 {
@@ -47,7 +47,7 @@ static bool set_memory(struct carried_job *job, const char *value)
 static bool set_quota(struct carried_job *job, const char *value)
 {
     uint64_t percent;
-    if (!wording_ends(value, "%") ||
+    if (!wording_ends_with(value, "%") ||
         !wording_number(wording_trim(job->arena, value, strlen(value) - 1), 102400, &percent))
         return false;
     job->definition.cpu_limit_milli = (uint32_t)percent * 10;
@@ -109,7 +109,7 @@ static bool is_plain_type(struct carried_job *job, const char *value)
     return wording_is_among(value, "oneshot simple exec idle");
 }
 
-// What the journal got, or nobody, is the log of the run.
+// Returns true if the output goes to the journal or is discarded. The run's log replaces both.
 static bool is_logged(struct carried_job *job, const char *value)
 {
     (void)job;
@@ -147,10 +147,10 @@ static void set_values(struct carried_job *job, struct unit_file *service, bool 
             setting->is_used = value && rows[i].set(job, value);
     }
     (void)unit_file_find(service,
-                         is_oneshot ? "RuntimeMaxSec" : "TimeoutStartSec"); // these limit nothing then
+                         is_oneshot ? "RuntimeMaxSec" : "TimeoutStartSec"); // no effect for this type
 }
 
-// ---- settings of several words ----
+// ---- list settings ----
 
 static void set_environment(struct carried_job *job, struct unit_file *service)
 {
@@ -161,12 +161,12 @@ static void set_environment(struct carried_job *job, struct unit_file *service)
             const char *pair = unit_file_expand(service, word), *equals = pair ? strchr(pair, '=') : NULL;
             if (!equals || !carried_set_variable(job, wording_trim(job->arena, pair, (size_t)(equals - pair)),
                                                  equals + 1))
-                carried_lose(job, "Environment=%s", word);
+                carried_note_dropped(job, "Environment=%s", word);
         }
     }
 }
 
-// -1: it is none, like the name of a signal.
+// Returns the exit code for a number or a sysexits name, or -1 for anything else, such as a signal name.
 static int exit_code_of(const char *word)
 {
     static const char *const SYSEXITS[] = {"USAGE",       "DATAERR",  "NOINPUT",  "NOUSER", "NOHOST",
@@ -194,21 +194,21 @@ static void set_success(struct carried_job *job, struct unit_file *service)
         }
     }
     if (definition->success_codes && definition->shell)
-        carried_lose(
-            job, "SuccessExitStatus= holds for all lines of the command, and none follows one that ends so");
+        carried_note_dropped(job, "SuccessExitStatus= applies to every line of the command, and such an exit "
+                                  "skips the remaining lines");
 }
 
-// ---- what is left ----
+// ---- remaining settings ----
 
-static bool has_only_stages(struct arena *arena, const char *names)
+static bool has_only_boot_targets(struct arena *arena, const char *names)
 {
-    static const char STAGES[] =
+    static const char TARGETS[] =
         "network.target network-online.target network-pre.target nss-lookup.target nss-user-lookup.target "
         "local-fs.target remote-fs.target time-set.target time-sync.target sysinit.target basic.target "
         "multi-user.target shutdown.target initrd-switch-root.target";
     const char *name;
     while (unit_value_word(arena, &names, &name) == 0)
-        if (!wording_is_among(name, STAGES))
+        if (!wording_is_among(name, TARGETS))
             return false;
     return true;
 }
@@ -229,12 +229,13 @@ static bool changes_nothing(const struct unit_file_setting *setting)
            (is_off_by_default && unit_value_is_off(setting->value));
 }
 
-// The order in which the machine comes up and goes down: by the time a job is due, it is up.
-static bool is_of_order(struct arena *arena, const struct unit_file_setting *setting)
+// Returns true if the setting only orders boot or shutdown. That rarely matters, because the machine is up
+// when a job is due.
+static bool is_ordering(struct arena *arena, const struct unit_file_setting *setting)
 {
     return wording_is_among(setting->key, "After Before") ||
            (wording_is_among(setting->key, "Wants Requires Conflicts") &&
-            has_only_stages(arena, setting->value));
+            has_only_boot_targets(arena, setting->value));
 }
 
 static void add_key(struct buffer *list, const struct unit_file *unit,
@@ -248,26 +249,26 @@ static void add_key(struct buffer *list, const struct unit_file *unit,
     buffer_add_text(list, "=");
 }
 
-void unit_service_lose_rest(struct carried_job *job, struct unit_file *unit)
+void unit_service_report_unused(struct carried_job *job, struct unit_file *unit)
 {
-    struct buffer lost = {0}, order = {0};
+    struct buffer dropped = {0}, order = {0};
     for (struct unit_file_setting *setting = unit->settings; setting; setting = setting->next) {
         setting->is_used |= changes_nothing(setting);
-        if (!setting->is_used && is_of_order(job->arena, setting)) {
+        if (!setting->is_used && is_ordering(job->arena, setting)) {
             buffer_add_text(&order, wording_format(job->arena, " %s=%s", setting->key, setting->value));
             setting->is_used = true;
         }
         if (!setting->is_used)
-            add_key(&lost, unit, setting);
+            add_key(&dropped, unit, setting);
     }
-    if (lost.size)
-        carried_lose(job, "%s", wording_of(job->arena, &lost));
+    if (dropped.size)
+        carried_note_dropped(job, "%s", wording_from_buffer(job->arena, &dropped));
     if (order.size)
-        carried_remark(job, "a job keeps no order with units, as %s did:%s", unit->name,
-                       wording_of(job->arena, &order));
+        carried_note(job, "a job is not ordered relative to units, as %s was:%s", unit->name,
+                     wording_from_buffer(job->arena, &order));
 }
 
-// ---- whole services ----
+// ---- services ----
 
 static bool is_oneshot(struct unit_file *service)
 {
@@ -286,7 +287,7 @@ static const char *find_user(struct unit_file *service)
     return entry ? wording_format(manager->arena, "%s", entry->pw_name) : user;
 }
 
-// What the shell does before the command lines; NULL: nothing.
+// Returns the shell code for UMask= and Assert...= that precedes the commands, or NULL if there is none.
 static const char *first_lines(struct carried_job *job, struct unit_file *service)
 {
     struct unit_file_setting *mask = unit_file_find(service, "UMask");
@@ -306,16 +307,16 @@ const char *unit_service_translate(struct carried_job *job, struct unit_file *se
 {
     struct definition *definition = &job->definition;
     const char *user = find_user(service);
-    if (!wording_ends(service->name, ".service"))
-        return wording_format(job->arena, "%s is no service", service->name);
-    // Without them it would be root's, or work on other files than it means to.
+    if (!wording_ends_with(service->name, ".service"))
+        return wording_format(job->arena, "%s is not a service", service->name);
+    // Dropping these settings would run the command as root or on the wrong files.
     if (unit_file_is_on(service, "DynamicUser") || unit_file_find(service, "RootDirectory") ||
         unit_file_find(service, "RootImage"))
-        return "a job has nothing like DynamicUser=, RootDirectory= or RootImage=";
+        return "jobs do not support DynamicUser=, RootDirectory= or RootImage=";
     const char *owner = service->manager->user;
     if (owner && (!user || strcmp(user, owner) != 0))
         return wording_format(job->arena,
-                              "User=%s: the systemd of %s runs nothing as another user, so it never ran",
+                              "User=%s: the systemd instance of %s cannot switch users, so it never ran",
                               unit_file_value(service, "User", ""), owner);
     const char *why = carried_set_user(job, user ? user : unit_file_value(service, "User", ""));
     if (why)
@@ -326,20 +327,20 @@ const char *unit_service_translate(struct carried_job *job, struct unit_file *se
     set_environment(job, service);
     unit_condition_add(job, service);
     if (!is_oneshot(service) && unit_file_find(service, "ExecStartPost"))
-        carried_lose(job, "ExecStartPost= runs when the command has ended, not beside it");
+        carried_note_dropped(job, "ExecStartPost= runs after the command has ended, not alongside it");
     why = unit_command_set(job, service, first_lines(job, service));
     if (why)
         return why;
     set_success(job, service);
-    unit_service_lose_rest(job, service);
+    unit_service_report_unused(job, service);
     return NULL;
 }
 
-// `systemctl start --wait` would need D-Bus, which small machines do not have.
+// Polls for completion, because `systemctl start --wait` needs D-Bus, which small machines may not have.
 void unit_service_delegate(struct carried_job *job, struct unit_file *service)
 {
     const char *name = wording_quote(job->arena, service->name), *wait = "";
-    if (wording_ends(service->name, ".service") && !is_oneshot(service))
+    if (wording_ends_with(service->name, ".service") && !is_oneshot(service))
         wait = "until systemctl is-active \"$unit\" | grep -qx -e inactive -e failed; do sleep 1; done\n"
                "! systemctl -q is-failed \"$unit\" || status=1\n";
     snprintf(job->definition.user, sizeof job->definition.user, "root");

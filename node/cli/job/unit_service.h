@@ -1,21 +1,22 @@
-// unit_service.h - what a timer starts, as the command of a job and the keys around it.
+// unit_service.h - converts the systemd service that a timer starts to a job's command and settings.
 //
-// A job can do the work itself: the service's command lines, user, environment, folder, priorities and
-// limits. Or it has systemd do it, waits, and shows what the journal got: then the sandbox, the dependencies
-// and whatever else a job has no key for stay as they are. Source: systemd.service(5), systemd.exec(5),
-// systemd.resource-control(5).
+// There are two modes. A translated job runs the service's commands itself, with the same user, environment,
+// directory, priorities and limits. A delegating job starts the service through systemd, waits for it and
+// prints its journal, which preserves sandboxing, dependencies and other settings that jobs lack. Source:
+// systemd.service(5), systemd.exec(5), systemd.resource-control(5).
 #ifndef NODE_CLI_JOB_UNIT_SERVICE_H
 #define NODE_CLI_JOB_UNIT_SERVICE_H
 
 #include "node/cli/job/carried.h"
 #include "node/cli/job/unit_file.h"
 
-// The job does it itself; each setting that it cannot keep is noted as lost. NULL, or why it cannot at all.
+// Makes the job run the service's commands directly, and notes each unsupported setting as dropped. Returns
+// NULL, or the reason why this is impossible.
 const char *unit_service_translate(struct carried_job *job, struct unit_file *service);
-// The job has systemd do it.
+// Makes the job start the service with systemctl.
 void unit_service_delegate(struct carried_job *job, struct unit_file *service);
 
-// Notes as lost, in one line, the settings of a unit that nobody has looked at and that change anything.
-void unit_service_lose_rest(struct carried_job *job, struct unit_file *unit);
+// Adds one note that lists the unit's unused settings as dropped, except those that have no effect.
+void unit_service_report_unused(struct carried_job *job, struct unit_file *unit);
 
 #endif

@@ -14,7 +14,7 @@
 #include "node/io/clock.h"
 #include "proto/text.h"
 
-static const char PASSED[] = "every time it names has passed";
+static const char PASSED[] = "all of its scheduled times have passed";
 
 // One OnCalendar=, compiled.
 struct event {
@@ -24,9 +24,9 @@ struct event {
     const char *zone_name;
 };
 
-// ---- events of some years ----
+// ---- events restricted to certain years ----
 
-// The first instant of a year in the zone.
+// Returns the start of `year` in the event's time zone.
 static int64_t year_start_ms(const struct event *event, int year)
 {
     struct cron yearly;
@@ -37,7 +37,8 @@ static int64_t year_start_ms(const struct event *event, int year)
     return start_ms;
 }
 
-// Those that are still to come. More than the room holds: there are too many.
+// Lists the event's future instants and returns their count. A count above LIMIT_INSTANT_COUNT_MAX means that
+// there are too many.
 static size_t list_instants(const struct event *event, int64_t instants_ms[LIMIT_INSTANT_COUNT_MAX + 1])
 {
     const struct trigger_rules rules = {.skip_in_gap = true};
@@ -54,22 +55,24 @@ static size_t list_instants(const struct event *event, int64_t instants_ms[LIMIT
     return count;
 }
 
-// A job file has one list of them.
+// Adds an `at` trigger. The limit applies to all such triggers together, because a job file prints them as
+// one list.
 static const char *add_instants(struct carried_job *job, const int64_t *instants_ms, size_t count)
 {
     size_t total = count;
     for (size_t i = 0; i < job->definition.trigger_count; i++)
         total += job->definition.triggers[i].instant_count;
     if (total > LIMIT_INSTANT_COUNT_MAX)
-        return "it names more single times than a job may have";
-    int64_t *kept_ms = arena_take(job->arena, count, sizeof *kept_ms);
+        return "too many one-time runs for a job";
+    int64_t *kept_ms = arena_alloc(job->arena, count, sizeof *kept_ms);
     memcpy(kept_ms, instants_ms, count * sizeof *kept_ms);
     return carried_add_trigger(
         job,
         (struct definition_trigger){.kind = DEFINITION_AT, .instants_ms = kept_ms, .instant_count = count});
 }
 
-// Bounds hold for the whole job, and leave no year out.
+// Expresses the event's years as not_before and not_after. This works only for consecutive years and if the
+// event is the job's only trigger.
 static const char *bound_years(struct carried_job *job, const struct event *event, bool is_alone)
 {
     const bool *years = event->calendar.years;
@@ -79,7 +82,7 @@ static const char *bound_years(struct carried_job *job, const struct event *even
     while (!years[last])
         last--;
     if (!is_alone || memchr(years + first, false, (size_t)(last - first) * sizeof *years))
-        return "a job can be held to years only if they follow each other and it has no other times";
+        return "a job can be limited to years only if they are consecutive and it has no other schedule";
     job->definition.not_before_ms = year_start_ms(event, first);
     job->definition.not_after_ms = year_start_ms(event, last + 1) - 1000;
     return NULL;
@@ -87,7 +90,8 @@ static const char *bound_years(struct carried_job *job, const struct event *even
 
 // ---- events ----
 
-// As systemd takes CET or CEST where that is the machine's time: as a fixed offset, which no zone is.
+// Returns true if `name` is a local zone abbreviation such as CET or CEST. systemd treats it as a fixed
+// offset, not as a zone.
 static bool is_local_abbreviation(const char *name)
 {
     tzset();
@@ -113,7 +117,8 @@ static const char *add_expression(struct carried_job *job, const struct event *e
 {
     for (size_t i = 0; i < job->definition.trigger_count; i++)
         if (job->definition.triggers[i].expression && strcmp(job->definition.zone, event->zone_name) != 0)
-            return wording_format(job->arena, "a job has one zone, and that is %s", job->definition.zone);
+            return wording_format(job->arena, "a job can have only one zone, and this one uses %s",
+                                  job->definition.zone);
     job->definition.zone = event->zone_name;
     job->definition.gap = DEFINITION_GAP_SKIP;
     return carried_add_trigger(
@@ -122,13 +127,13 @@ static const char *add_expression(struct carried_job *job, const struct event *e
                                              wording_format(job->arena, "%s", event->calendar.expression)});
 }
 
-// NULL, or why not.
+// Adds the trigger for one OnCalendar= value. Returns NULL, or an error message.
 static const char *add_event(struct carried_job *job, const char *text, bool is_alone)
 {
     struct event event;
     int64_t instants_ms[LIMIT_INSTANT_COUNT_MAX + 1];
     const char *why =
-        text ? on_calendar_read(text, &event.calendar) : "it has a specifier that only systemd can fill in";
+        text ? on_calendar_read(text, &event.calendar) : "it has a specifier that only systemd can expand";
     if (!why && !event.calendar.expression[0])
         return event.calendar.at_ms > clock_wall_ms() ? add_instants(job, &event.calendar.at_ms, 1) : PASSED;
     if (why || (why = open_event(job, &event)))
@@ -148,16 +153,16 @@ static const char *add_span(struct carried_job *job, const char *key, const char
 {
     uint64_t span_ms;
     if (!text || !unit_value_span(text, &span_ms))
-        return "that is no time span";
+        return "not a valid time span";
     if (!text_starts_with(key, "OnUnit"))
         return carried_add_trigger(job,
                                    (struct definition_trigger){.kind = DEFINITION_BOOT, .delay_ms = span_ms});
     if (span_ms < LIMIT_PERIOD_MS_MIN)
-        return "the shortest period of a job is a second";
+        return "the minimum interval of a job is one second";
     bool from_end = strcmp(key, "OnUnitInactiveSec") == 0;
     if (!from_end)
-        carried_remark(job, "%s=%s comes at fixed times now: a run at boot or by hand does not move the next",
-                       key, text);
+        carried_note(job, "%s=%s now runs at fixed times: a boot or manual run does not shift the next one",
+                     key, text);
     return carried_add_trigger(
         job,
         (struct definition_trigger){.kind = DEFINITION_EVERY, .period_ms = span_ms, .from_end = from_end});
@@ -184,11 +189,10 @@ static void add_times(struct carried_job *job, struct unit_file *timer)
                                                                   : add_span(job, setting->key, text);
         setting->is_used = true;
         if (why)
-            carried_lose(job, "%s=%s: %s", setting->key, setting->value, why);
+            carried_note_dropped(job, "%s=%s: %s", setting->key, setting->value, why);
     }
     if (count && count == following_count)
-        carried_remark(job,
-                       "the timer waited for something else to start its service once; the job does not");
+        carried_note(job, "the timer waited for something else to start its service once; the job does not");
 }
 
 static void set_jitter(struct carried_job *job, struct unit_file *timer)
@@ -198,7 +202,7 @@ static void set_jitter(struct carried_job *job, struct unit_file *timer)
     if (setting)
         setting->is_used = unit_value_span(setting->value, &delay_ms);
     if (delay_ms > LIMIT_JITTER_MS_MAX)
-        carried_lose(job, "RandomizedDelaySec=%s: a job starts at most a day later", setting->value);
+        carried_note_dropped(job, "RandomizedDelaySec=%s: the delay is limited to one day", setting->value);
     job->definition.jitter_ms = MIN_OF(delay_ms, (uint64_t)LIMIT_JITTER_MS_MAX);
 }
 
@@ -210,7 +214,8 @@ void unit_timer_set(struct carried_job *job, struct unit_file *timer)
     (void)unit_file_find(timer, "AccuracySec");
     job->definition.catch_up = is_persistent ? DEFINITION_CATCH_UP_LAST : DEFINITION_CATCH_UP_NONE;
     job->definition.catch_up_within_ms = is_persistent ? CARRIED_CATCH_UP_MS : 0;
-    // A timer whose assertions fail is not started, and so nothing is due.
+    // A failed assertion keeps a timer from starting, so treat assertions as conditions: no run, rather than
+    // a failed run.
     for (struct unit_file_setting *setting = timer->settings; setting; setting = setting->next)
         if (text_starts_with(setting->key, "Assert"))
             setting->key = wording_format(job->arena, "Condition%s", setting->key + strlen("Assert"));

@@ -27,7 +27,7 @@ bool unit_value_is_off(const char *value)
     return is_one_of(value, (const char *const[]){"0", "no", "n", "false", "f", "off"});
 }
 
-// 0: no unit.
+// Returns the length of a time unit in ms (seconds if `size` is 0), or 0 if the unit is unknown.
 static double unit_ms(const char *text, size_t size)
 {
     static const struct {
@@ -53,7 +53,7 @@ static double unit_ms(const char *text, size_t size)
     return 0;
 }
 
-static bool take_number(const char **text, double *ret)
+static bool parse_number(const char **text, double *ret)
 {
     const char *start = *text;
     for (*ret = 0; ascii_is_digit(**text); ++*text)
@@ -71,7 +71,7 @@ bool unit_value_span(const char *value, uint64_t *ret_ms)
         value = "99y";
     do {
         size_t size = 0;
-        if (!take_number(&value, &number))
+        if (!parse_number(&value, &number))
             return false;
         value += strspn(value, SPACES);
         while (ascii_is_letter(value[size]))
@@ -86,7 +86,7 @@ bool unit_value_span(const char *value, uint64_t *ret_ms)
     return true;
 }
 
-// So many digits of this base; 0: they are not there.
+// Parses exactly `count` digits in `base`. Returns 0 if there are too few.
 static uint32_t code_of(const char *text, size_t count, int base)
 {
     char digits[9] = "";
@@ -105,10 +105,11 @@ static void add_character(struct buffer *out, uint32_t code)
         buffer_add_u8(out, (uint8_t)(0x80 | (code >> 6 * more & 0x3f)));
 }
 
-// `text` stands behind a backslash. Returns how much of it was used. What is no escape stays as it is.
+// Decodes the escape sequence at `text`, just after a backslash, and returns the number of bytes consumed. An
+// unknown escape is copied unchanged.
 static size_t add_escaped(struct buffer *out, const char *text)
 {
-    static const char LETTERS[] = "abfnrtvs\\\"'", MEANT[] = "\a\b\f\n\r\t\v \\\"'";
+    static const char LETTERS[] = "abfnrtvs\\\"'", DECODED[] = "\a\b\f\n\r\t\v \\\"'";
     size_t count = *text == 'x' ? 2 : *text == 'u' ? 4 : *text == 'U' ? 8 : 0;
     uint32_t code = count ? code_of(text + 1, count, 16) : code_of(text, 3, 8);
     if (code && count > 2 && code <= 0x10ffff) {
@@ -120,7 +121,7 @@ static size_t add_escaped(struct buffer *out, const char *text)
         return 3;
     }
     const char *letter = *text ? strchr(LETTERS, *text) : NULL;
-    buffer_add_u8(out, (uint8_t)(letter ? MEANT[letter - LETTERS] : '\\'));
+    buffer_add_u8(out, (uint8_t)(letter ? DECODED[letter - LETTERS] : '\\'));
     if (*text && !letter)
         buffer_add_u8(out, (uint8_t)*text);
     return *text != '\0';
@@ -142,6 +143,6 @@ int unit_value_word(struct arena *arena, const char **text, const char **ret_wor
             buffer_add_u8(&word, (uint8_t)*c);
     }
     *text = c;
-    *ret_word = wording_of(arena, &word);
+    *ret_word = wording_from_buffer(arena, &word);
     return quote ? UNIT_VALUE_OPEN : 0;
 }

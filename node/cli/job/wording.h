@@ -1,37 +1,38 @@
-// wording.h - texts for those who read the files of other schedulers and word jobs of them.
+// wording.h - string helpers for the importers of other schedulers' files.
 //
-// What is returned lives in the arena, which must have no ceiling: a person's own files bound it.
+// Results are allocated in the arena, which must have no size limit. Memory use is bounded by the user's own
+// input files.
 #ifndef NODE_CLI_JOB_WORDING_H
 #define NODE_CLI_JOB_WORDING_H
 
 #include "proto/arena.h"
 
 const char *wording_format(struct arena *arena, const char *format, ...) PRINTF_LIKE(2, 3);
-// The first `size` bytes without the spaces around them.
+// Returns the first `size` bytes of `text` without leading and trailing whitespace.
 const char *wording_trim(struct arena *arena, const char *text, size_t size);
-// What the buffer holds; it is given back.
-const char *wording_of(struct arena *arena, struct buffer *buffer);
-// As one word for /bin/sh, in quotes where it needs them.
+// Copies the buffer's contents to the arena as a string, and frees the buffer.
+const char *wording_from_buffer(struct arena *arena, struct buffer *buffer);
+// Returns `word` as a single /bin/sh word, quoted if necessary.
 const char *wording_quote(struct arena *arena, const char *word);
-// As a part of the name of a job: what a name cannot hold becomes `-`, and so do dots unless they may stay. A
-// user whose name had one could else be taken for another, with the beginning of a program.
+// Returns `text` with every character that is invalid in a job name replaced by `-`. Dots are also replaced
+// unless `keeps_dots` is set, so that jobs of user "a.b" cannot be confused with jobs of user "a".
 const char *wording_name(struct arena *arena, const char *text, bool keeps_dots);
 
-// A whole text file; "-" is stdin. NULL, or why not.
+// Reads an entire text file, or stdin for "-". Returns NULL, or an error message.
 const char *wording_read_file(struct arena *arena, const char *path, const char **ret_text);
-// For files of the machine that need not be there: "" where it cannot be read. `text` is the caller's to
-// deinit.
+// Loads an optional system file into `text` and returns it as a string, empty if unreadable. The caller must
+// deinit `text`.
 char *wording_load(const char *path, struct buffer *text);
-// The next line without its end, LF or CRLF; *text moves behind it.
-const char *wording_take_line(struct arena *arena, const char **text);
+// Returns the next line without its LF or CRLF, and advances *text past it.
+const char *wording_next_line(struct arena *arena, const char **text);
 // Returns the text up to the next space or tab, and advances *text to the word after it.
-const char *wording_take_word(struct arena *arena, const char **text);
+const char *wording_next_word(struct arena *arena, const char **text);
 // Returns the next line including its newline, if it has one, and advances *text past it.
-struct bytes wording_take_raw_line(struct bytes *text);
+struct bytes wording_next_raw_line(struct bytes *text);
 
-bool wording_ends(const char *text, const char *ending);
-bool wording_is_among(const char *word, const char *words); // `words` are cut by single blanks
-// Digits and nothing else, at most `most`.
-bool wording_number(const char *text, uint64_t most, uint64_t *ret_number) WARN_UNUSED;
+bool wording_ends_with(const char *text, const char *ending);
+bool wording_is_among(const char *word, const char *words); // `words` is a space-separated list
+// Parses a string of digits only. Returns false if it is invalid or exceeds `max`.
+bool wording_number(const char *text, uint64_t max, uint64_t *ret_number) WARN_UNUSED;
 
 #endif

@@ -12,7 +12,7 @@
 
 #define NESTED_LINE "\n      " // starts a line below a key of a job
 
-// "90s", "2h30m": digits and units that no YAML reader takes for a number.
+// Returns true for a duration such as "90s" or "2h30m", which no YAML parser mistakes for a number.
 static bool is_duration(const char *text)
 {
     uint64_t ms;
@@ -20,7 +20,8 @@ static bool is_duration(const char *text)
     return duration_parse(text, &ms, &ignored);
 }
 
-// Words and paths that no YAML reader takes for a number, a truth or a null.
+// Returns true if `text` needs no quotes: a word or path that no YAML parser mistakes for a number, boolean
+// or null.
 static bool is_plain(const char *text)
 {
     static const char *const SPECIAL[] = {"true", "false", "null", "yes", "no", "on", "off", "y", "n"};
@@ -36,7 +37,8 @@ static bool is_plain(const char *text)
     return strspn(text, "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789/_.+-") == size;
 }
 
-// What YAML does not let stand in a double-quoted text as it is, and what would deceive who signs it.
+// Returns true if `c` must be escaped in a double-quoted YAML string, or could mislead a user who reviews the
+// job before signing.
 static bool needs_escape(uint32_t c)
 {
     return c < 0x20 || c == '"' || c == '\\' || (c >= 0x7f && c < 0xa0) || c == 0xfffe || c == 0xffff ||
@@ -77,8 +79,8 @@ void yaml_writer_comment(struct buffer *out, const char *text)
     for (struct bytes rest = bytes_of_text(text); rest.size;) {
         uint32_t c = 0;
         size_t size = terminal_decode(rest, &c);
-        bool is_fine = size && (!needs_escape(c) || c == '"' || c == '\\' || c == '\t');
-        buffer_add(out, is_fine ? (const void *)rest.data : "?", is_fine ? size : 1);
+        bool is_safe = size && (!needs_escape(c) || c == '"' || c == '\\' || c == '\t');
+        buffer_add(out, is_safe ? (const void *)rest.data : "?", is_safe ? size : 1);
         size += !size;
         rest = bytes_of(rest.data + size, rest.size - size);
     }
@@ -99,7 +101,8 @@ void yaml_writer_text(struct buffer *out, const char *text)
         yaml_writer_value(out, text);
 }
 
-// Whole lines of printable ASCII, none of which could be taken for indentation or a comment.
+// Returns true if `text` can be written as a literal block: several complete, non-empty lines of printable
+// ASCII, none starting with a space or #.
 static bool is_block(const char *text)
 {
     size_t count = 0;

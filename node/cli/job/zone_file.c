@@ -15,8 +15,8 @@
 #include "proto/limits.h"
 #include "proto/typo.h"
 
-// By its whole name or by its city, from the table that comes with the zones.
-static struct typo_hint guess(const char *name)
+// Suggests a zone for a misspelled name, comparing it with the full names or the cities in zone.tab.
+static struct typo_hint suggest_zone(const char *name)
 {
     struct typo whole = {.typed = name}, city = {.typed = name};
     char line[512], zone[TYPO_WORD_SIZE_MAX + 1];
@@ -37,52 +37,52 @@ static struct typo_hint guess(const char *name)
 static bool refuse(const char *name, int error, int outcome, char ret_why[ZONE_FILE_WHY_ROOM])
 {
     if (definition_zone_rule(name))
-        snprintf(ret_why, ZONE_FILE_WHY_ROOM, "not a rule of POSIX like TZ=CET-1CEST,M3.5.0,M10.5.0/3");
+        snprintf(ret_why, ZONE_FILE_WHY_ROOM, "not a POSIX rule like TZ=CET-1CEST,M3.5.0,M10.5.0/3");
     else if (error == -EINVAL)
         snprintf(ret_why, ZONE_FILE_WHY_ROOM,
-                 "not the name of a time zone; write one like Europe/Berlin or UTC");
+                 "not the name of a time zone; use one like Europe/Berlin or UTC");
     else if (error != -ENOENT && error != -ENOTDIR && error != -EISDIR)
         snprintf(ret_why, ZONE_FILE_WHY_ROOM, "%s/%s: %s", ZONE_SOURCE_FOLDER, name,
                  error ? strerror(-error) : zone_outcome_text(outcome));
     else if (access(ZONE_SOURCE_FOLDER "/Europe/Berlin", F_OK) == 0)
-        snprintf(ret_why, ZONE_FILE_WHY_ROOM, "unknown time zone here; %s", guess(name).text);
+        snprintf(ret_why, ZONE_FILE_WHY_ROOM, "unknown time zone here; %s", suggest_zone(name).text);
     else
         snprintf(ret_why, ZONE_FILE_WHY_ROOM,
-                 "this machine knows no time zones; install tzdata, or write UTC");
+                 "this machine has no time zone data; install tzdata, or use UTC");
     return false;
 }
 
-struct known {
-    struct known *next;
+struct cached {
+    struct cached *next;
     struct zone_file file;
 };
-static struct known *known_zones; // until the command ends
+static struct cached *cached_zones; // cache; kept until the process exits
 
-static const struct known *find(const char *name)
+static const struct cached *find(const char *name)
 {
-    const struct known *known = known_zones;
-    while (known && strcmp(known->file.name, name) != 0)
-        known = known->next;
-    return known;
+    const struct cached *cached = cached_zones;
+    while (cached && strcmp(cached->file.name, name) != 0)
+        cached = cached->next;
+    return cached;
 }
 
-static struct zone_file keep(const char *name, const struct zone *zone)
+static struct zone_file cache_zone(const char *name, const struct zone *zone)
 {
-    struct known *known = base_alloc(1, sizeof *known);
-    snprintf(known->file.name, sizeof known->file.name, "%s", name);
-    known->file.zone = zone;
-    known->next = known_zones;
-    known_zones = known;
-    return known->file;
+    struct cached *cached = base_alloc(1, sizeof *cached);
+    snprintf(cached->file.name, sizeof cached->file.name, "%s", name);
+    cached->file.zone = zone;
+    cached->next = cached_zones;
+    cached_zones = cached;
+    return cached->file;
 }
 
 bool zone_file_open(const char *name, struct zone_file *ret_zone, char ret_why[ZONE_FILE_WHY_ROOM])
 {
     CLEANUP(buffer_deinit) struct buffer bytes = {0};
     struct zone *zone = NULL;
-    const struct known *known = find(name);
-    if (known || strcmp(name, "UTC") == 0) {
-        *ret_zone = known ? known->file : (struct zone_file){"UTC", zone_utc()};
+    const struct cached *cached = find(name);
+    if (cached || strcmp(name, "UTC") == 0) {
+        *ret_zone = cached ? cached->file : (struct zone_file){"UTC", zone_utc()};
         return true;
     }
     int error =
@@ -91,11 +91,11 @@ bool zone_file_open(const char *name, struct zone_file *ret_zone, char ret_why[Z
     int outcome = error || is_builtin ? 0 : zone_decode(buffer_view(&bytes), &zone);
     if (error || outcome)
         return refuse(name, error, outcome, ret_why);
-    *ret_zone = is_builtin ? (struct zone_file){"UTC", zone_utc()} : keep(name, zone);
+    *ret_zone = is_builtin ? (struct zone_file){"UTC", zone_utc()} : cache_zone(name, zone);
     return true;
 }
 
-// ---- this machine's ----
+// ---- the local zone ----
 
 static bool is_original(const char *name, struct bytes copy)
 {
@@ -107,7 +107,8 @@ static bool is_original(const char *name, struct bytes copy)
            zone_source_read(path, &bytes) == 0 && bytes_equal(buffer_view(&bytes), copy);
 }
 
-// Among the words of a file that lists zones.
+// Searches the zone names in the file `list` for a zone whose data equals `copy`. Returns true and writes its
+// name to `out` if found.
 static bool find_original(const char *list, struct bytes copy, char out[ZONE_FILE_NAME_ROOM])
 {
     CLEANUP(buffer_deinit) struct buffer text = {0};
@@ -118,7 +119,7 @@ static bool find_original(const char *list, struct bytes copy, char out[ZONE_FIL
     return is_found;
 }
 
-// By the rule with which a zone file ends.
+// Returns true if the POSIX rule at the end of the zone file is UTC or GMT.
 static bool is_always_utc(struct bytes file)
 {
     static const char *const ENDS[] = {"\nUTC0\n", "\nGMT0\n"};
@@ -140,11 +141,11 @@ static bool open_copy(struct bytes copy, struct zone_file *ret_zone, char ret_wh
     if (outcome)
         snprintf(ret_why, ZONE_FILE_WHY_ROOM, ZONE_SOURCE_LOCAL_FILE ": %s", zone_outcome_text(outcome));
     else
-        *ret_zone = keep("local", zone);
+        *ret_zone = cache_zone("local", zone);
     return !outcome;
 }
 
-// A name, or else a rule of POSIX: as the C library takes $TZ.
+// Opens `text` as a zone name or else as a POSIX rule, the way the C library interprets $TZ.
 static bool open_chosen(const char *text, struct zone_file *ret_zone, char ret_why[ZONE_FILE_WHY_ROOM])
 {
     bool is_utc = !*text || zone_link_is_utc(text) || strcmp(text, "UTC0") == 0;
@@ -153,7 +154,7 @@ static bool open_chosen(const char *text, struct zone_file *ret_zone, char ret_w
     if (zone_file_open(is_utc ? "UTC" : text, ret_zone, ret_why) || zone_file_open(rule, ret_zone, ret_why))
         return true;
     snprintf(ret_why, ZONE_FILE_WHY_ROOM,
-             "the time zone of this machine, %.60s, is none of " ZONE_SOURCE_FOLDER, text);
+             "the time zone of this machine, %.60s, is not in " ZONE_SOURCE_FOLDER, text);
     return false;
 }
 

@@ -1,8 +1,8 @@
-// zone_file.h - the time zones of the machine somebody types on.
+// zone_file.h - loads time zones on the machine where the CLI runs.
 //
-// Due times of a running job are computed from the bytes the runner reads; this is for what is typed
-// and shown here: `next EXPR`, "the day after tomorrow 02:30", and the zone that `add` writes in. A command
-// reads each file once and keeps it: a file of jobs may name one zone 10,000 times.
+// The agent computes due times from zone data that the runner reads. This module serves only CLI input and
+// output: `next EXPR`, "the day after tomorrow 02:30", and the zone that `add` stores. Zones are cached,
+// because a job file may name the same one 10,000 times.
 #ifndef NODE_CLI_JOB_ZONE_FILE_H
 #define NODE_CLI_JOB_ZONE_FILE_H
 
@@ -15,25 +15,25 @@ enum {
 
 struct zone_file {
     char name[ZONE_FILE_NAME_ROOM]; // "Europe/Berlin"
-    const struct zone *zone;        // lives as long as the command
+    const struct zone *zone;        // valid until the process exits
 };
 
-// "UTC" and rules like "TZ=JST-9" are always known. False: there is none of this name here, or it cannot be
-// used; ret_why says which, in a part of a sentence.
+// Loads the zone `name`. "UTC" and POSIX rules such as "TZ=JST-9" always work. Returns false with the reason
+// in ret_why if the zone is missing or invalid.
 bool zone_file_open(const char *name, struct zone_file *ret_zone,
                     char ret_why[ZONE_FILE_WHY_ROOM]) WARN_UNUSED;
-// The same, but NULL and "local" mean this machine's own.
+// Like zone_file_open, but NULL and "local" mean this machine's zone.
 bool zone_file_open_typed(const char *name, struct zone_file *ret_zone,
                           char ret_why[ZONE_FILE_WHY_ROOM]) WARN_UNUSED;
-// This machine's own: `variable`, which is $TZ or NULL, else /etc/localtime, else OpenWrt's /etc/TZ, else
-// UTC. A copy has the name of its original; where that is not here it is called "local". False: it cannot be
-// read.
+// Finds this machine's zone from `variable` ($TZ or NULL), else /etc/localtime, else OpenWrt's /etc/TZ, else
+// UTC. A copied zone file gets the name of the identical installed zone, or "local" if there is none. Returns
+// false if the zone cannot be read.
 bool zone_file_find_own(const char *variable, struct zone_file *ret_zone,
                         char ret_why[ZONE_FILE_WHY_ROOM]) WARN_UNUSED;
-// The same with $TZ. Cannot fail: what cannot be read is UTC.
+// Returns this machine's zone, honoring $TZ. Falls back to UTC on any error.
 struct zone_file zone_file_local(void);
 
-// "Berlin" of "Europe/Berlin".
+// Returns the city of a zone name: "Berlin" for "Europe/Berlin".
 const char *zone_file_city(const struct zone_file *zone);
 
 #endif

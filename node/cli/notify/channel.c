@@ -15,8 +15,8 @@
 
 #define COMMAND "exec \"$KATYDID_PROGRAM\" notify send"
 
-// A few quick attempts, each on another machine; what they do not get through is due again later. The history
-// has room for all that was told within a day.
+// Job settings of every channel. Delivery is retried a few times in quick succession, each time on another
+// node, and an undelivered alert becomes due again later. The history is large enough for one day of alerts.
 static const char SETTINGS[] =
     "{retry: {times: 3, delay: 1s, growth: 2}, time_limit: 2m, busy: queue, priority: 100,"
     " output_limit: 16K, keep: {runs: 2000}}";
@@ -25,7 +25,7 @@ int channel_job_name(const char *typed, char ret_job[NAME_JOB_ROOM])
 {
     const char *name = definition_channel_name(typed) ? definition_channel_name(typed) : typed;
     if (!name_is_valid(bytes_of_text(name)))
-        return print_usage("`%.70s` is no name for a channel; take a word like phone or mail", typed);
+        return print_usage("`%.70s` is not a valid channel name; use a word like phone or mail", typed);
     name_join_job(DEFINITION_CHANNELS, name, ret_job);
     return COMMAND_DONE;
 }
@@ -56,29 +56,30 @@ static int set_heartbeat(const struct command_line *line, struct arena *arena, s
 {
     const char *period = command_line_find(line, "every");
     if (command_line_has(line, "about") || command_line_has(line, "job") || command_line_has(line, "after"))
-        return print_usage("a heartbeat tells no news: leave out --about, --job and --after");
+        return print_usage("a heartbeat sends no alerts: omit --about, --job and --after");
     set_text(arena, map, "every", period ? period : "5m");
     return COMMAND_DONE;
 }
 
-static int set_news(const struct command_line *line, struct arena *arena, struct job_file_node *map)
+static int set_alert(const struct command_line *line, struct arena *arena, struct job_file_node *map)
 {
     struct job_file_node *news = job_file_map(arena);
     const char *about = command_line_find(line, "about");
-    uint64_t patience_ms;
+    uint64_t delay_ms;
     if (command_line_has(line, "every"))
-        return print_usage("--every goes with heartbeat:URL; news is told when there is some");
+        return print_usage("--every applies only to heartbeat:URL; alerts are sent when they occur");
     if (about && strcmp(about, "jobs") != 0 &&
         (strcmp(about, "machines") != 0 || command_line_has(line, "job")))
-        return print_usage("--about %s: jobs belongs here, or machines and no --job", about);
+        return print_usage("--about %s: expected jobs, or machines without --job", about);
     set_text(arena, news, "on", about);
     set_list(line, "job", "jobs", arena, news);
     set_text(arena, news, "after", command_line_find(line, "after"));
     job_file_set(arena, map, "news", news);
-    return option_duration(line, "after", &patience_ms);
+    return option_duration(line, "after", &delay_ms);
 }
 
-// A program that it runs stands in its command, where the policy of a machine sees it.
+// Sets the channel's command and input. An exec: program is also named in the command, so that a node's
+// policy can check it.
 static void set_command(const struct destination *destination, const char *to, struct arena *arena,
                         struct job_file_node *map)
 {
@@ -89,11 +90,12 @@ static void set_command(const struct destination *destination, const char *to, s
     if (destination->kind != DESTINATION_SENDMAIL && destination->kind != DESTINATION_EXEC &&
         destination->kind != DESTINATION_FILE)
         return;
-    set_text(arena, map, "privileges", "gain"); // sendmail is set-user-id,
-    set_text(arena, map, "background", "keep"); // and may deliver after it has ended
+    set_text(arena, map, "privileges", "gain"); // sendmail is setuid
+    set_text(arena, map, "background", "keep"); // sendmail may deliver in the background after it exits
 }
 
-// The owner of its directory may ask an agent, whether or not that has guests.
+// Returns the user that the channel runs as: the owner of the data directory, who can query the agent even
+// without --group.
 static const char *find_user(const struct command_line *line)
 {
     struct stat status;
@@ -105,16 +107,16 @@ static const char *find_user(const struct command_line *line)
 static int fill(const struct command_line *line, struct arena *arena, struct job_file_node *map)
 {
     struct destination destination;
-    const char *to = command_line_argument(line, 2), *fault = destination_parse(to, &destination);
+    const char *to = command_line_argument(line, 2), *error = destination_parse(to, &destination);
     const char *node = command_line_find(line, "node");
-    if (fault)
-        return print_usage("`%.60s`: %s", to, fault);
+    if (error)
+        return print_usage("`%.60s`: %s", to, error);
     set_command(&destination, to, arena, map);
     set_text(arena, map, "user", find_user(line));
     set_text(arena, map, node ? "node" : "retry_on", node ? node : "other");
     RETURN_IF_ERROR(add_options_pairs(line, "where", arena, map));
     return destination.kind == DESTINATION_HEARTBEAT ? set_heartbeat(line, arena, map)
-                                                     : set_news(line, arena, map);
+                                                     : set_alert(line, arena, map);
 }
 
 int channel_read(const struct command_line *line, struct arena *arena, struct job_schema_job *ret_job)
@@ -128,9 +130,9 @@ int channel_read(const struct command_line *line, struct arena *arena, struct jo
     if (!name_split_job(name, ret_job->definition.namespace_name, ret_job->definition.name) ||
         !job_file_parse(bytes_of_text(SETTINGS), arena, &map, &error))
         assert(false);
-    arena->ceiling = SIZE_MAX; // the size of argv bounds it
+    arena->ceiling = SIZE_MAX; // the size of argv already limits the allocation
     RETURN_IF_ERROR(fill(line, arena, map));
     if (!job_schema_read(map, &context, arena, ret_job, &error))
-        return add_options_refuse(&error);
+        return add_options_print_error(&error);
     return COMMAND_DONE;
 }

@@ -14,20 +14,20 @@
 #include "node/io/clock.h"
 #include "node/io/file.h"
 
-enum { CURL_PATIENCE_S = 20 };
+enum { CURL_TIMEOUT_S = 20 };
 
 struct delivery {
     const struct destination *destination;
     const struct letter *letter;
-    struct buffer body;    // owned: what the program reads
-    struct buffer options; // owned: of curl
+    struct buffer body;    // owned; standard input for the delivery program
+    struct buffer options; // owned; contents of curl's config file
     char answer[DELIVERY_ANSWER_ROOM];
 };
 
-// Returns `is_sent`.
-PRINTF_LIKE(3, 4) static bool conclude(struct delivery *delivery, bool is_sent, const char *format, ...)
+// Formats the result text into delivery->answer and returns `is_sent`.
+PRINTF_LIKE(3, 4) static bool set_result(struct delivery *delivery, bool is_sent, const char *format, ...)
 {
-    char text[DELIVERY_ANSWER_ROOM]; // the answer so far may be an argument
+    char text[DELIVERY_ANSWER_ROOM]; // a copy, because delivery->answer may be one of the arguments
     FORMAT_TEXT(text, format);
     memcpy(delivery->answer, text, sizeof text);
     return is_sent;
@@ -35,7 +35,8 @@ PRINTF_LIKE(3, 4) static bool conclude(struct delivery *delivery, bool is_sent, 
 
 // --- programs ---
 
-// Its exit code, 128 and a signal, or -errno. No pipes: what it leaves running holds nobody up.
+// Runs a program and returns its exit code, 128 + the signal number, or -errno. Input and output are files
+// rather than pipes, so a background child cannot block us.
 static int spawn_and_wait(const char *const *argv, int input, int output)
 {
     posix_spawn_file_actions_t actions;
@@ -55,11 +56,12 @@ static int spawn_and_wait(const char *const *argv, int input, int output)
     return WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
 }
 
-// The first line that it wrote is the answer.
+// Runs a delivery program with the body as its input and stores its first line of output as the result.
+// Returns true if it exits with 0.
 static bool run(struct delivery *delivery, const char *const *argv)
 {
-    int input = file_open_holding(buffer_view(&delivery->body), false);
-    int output = file_open_holding((struct bytes){0}, false);
+    int input = file_open_memfd(buffer_view(&delivery->body), false);
+    int output = file_open_memfd((struct bytes){0}, false);
     int code = input < 0 || output < 0 ? -errno : spawn_and_wait(argv, input, output);
     ssize_t size = code < 0 ? 0 : pread(output, delivery->answer, sizeof delivery->answer - 1, 0);
     delivery->answer[MAX_OF(size, 0)] = 0;
@@ -67,16 +69,16 @@ static bool run(struct delivery *delivery, const char *const *argv)
     close(input);
     close(output);
     if (code == -ENOENT)
-        return conclude(delivery, false, "there is no %s on %s; install it there", argv[0],
-                        delivery->letter->node);
+        return set_result(delivery, false, "%s is not installed on %s", argv[0], delivery->letter->node);
     if (code < 0)
-        return conclude(delivery, false, "%s: %s", argv[0], strerror(-code));
+        return set_result(delivery, false, "%s: %s", argv[0], strerror(-code));
     if (code && !delivery->answer[0])
-        return conclude(delivery, false, "%s ended with exit %d", argv[0], code);
+        return set_result(delivery, false, "%s exited with status %d", argv[0], code);
     return code == 0;
 }
 
-// A line of a file of options, which no value can end.
+// Adds a line to curl's config file. Quotes and backslashes are replaced, so that the value cannot break out
+// of its quotes.
 PRINTF_LIKE(3, 4) static void add_option(struct delivery *delivery, const char *name, const char *format, ...)
 {
     char value[DESTINATION_ROOM + 32];
@@ -89,13 +91,13 @@ PRINTF_LIKE(3, 4) static void add_option(struct delivery *delivery, const char *
 static bool run_curl(struct delivery *delivery)
 {
     char path[32];
-    add_option(delivery, "url", "%s", delivery->destination->place);
-    add_option(delivery, "max-time", "%d", CURL_PATIENCE_S);
+    add_option(delivery, "url", "%s", delivery->destination->target);
+    add_option(delivery, "max-time", "%d", CURL_TIMEOUT_S);
     buffer_add_text(&delivery->options,
                     "silent\nshow-error\ngloboff\noutput = /dev/null\nwrite-out = %{response_code}\n");
-    int file = file_open_holding(buffer_view(&delivery->options), true);
+    int file = file_open_memfd(buffer_view(&delivery->options), true);
     if (file < 0)
-        return conclude(delivery, false, "curl: %s", strerror(errno));
+        return set_result(delivery, false, "curl: %s", strerror(errno));
     snprintf(path, sizeof path, "/proc/self/fd/%d", file);
     bool is_sent = run(delivery, (const char *[]){"curl", "-q", "--config", path, NULL});
     close(file);
@@ -111,8 +113,8 @@ static bool request(struct delivery *delivery)
         add_option(delivery, "data-binary", "@-");
     if (!run_curl(delivery))
         return false;
-    return conclude(delivery, delivery->answer[0] == '2', "HTTP %.3s%s", delivery->answer,
-                    delivery->answer[0] == '3' ? ": it has moved; give the new URL" : "");
+    return set_result(delivery, delivery->answer[0] == '2', "HTTP %.3s%s", delivery->answer,
+                      delivery->answer[0] == '3' ? ": redirected; use the new URL" : "");
 }
 
 static bool post_text(struct delivery *delivery)
@@ -126,7 +128,8 @@ static bool post_text(struct delivery *delivery)
     return request(delivery);
 }
 
-// A chat makes links and calls of <...> and @name, but not within a fence, which the text must not close.
+// Escapes text for a Slack code block. The block keeps <...> and @name from becoming links and mentions, so
+// backticks that could close it are replaced.
 static void add_for_chat(struct buffer *out, struct bytes text)
 {
     for (size_t i = 0; i < text.size; i++) {
@@ -154,7 +157,8 @@ static bool post_to_chat(struct delivery *delivery)
 
 // --- mail ---
 
-// RFC 5322. No line begins with a dot or is too long; `from` NULL: sendmail knows best.
+// Formats the alert as an RFC 5322 mail. No line starts with a dot or exceeds the length limit. If `from` is
+// NULL, sendmail chooses the sender.
 static void write_mail(struct delivery *delivery, const char *from, const char *newline)
 {
     const struct letter *letter = delivery->letter;
@@ -189,38 +193,38 @@ static bool mail_by_server(struct delivery *delivery)
     add_option(delivery, "upload-file", "-");
     if (destination->has_password)
         buffer_add_text(&delivery->options, "ssl-reqd\n");
-    return run_curl(delivery) && conclude(delivery, true, "SMTP %.3s", delivery->answer);
+    return run_curl(delivery) && set_result(delivery, true, "SMTP %.3s", delivery->answer);
 }
 
 static bool mail_by_sendmail(struct delivery *delivery)
 {
     write_mail(delivery, NULL, "\n");
     return run(delivery, (const char *[]){"sendmail", "-i", "--", delivery->destination->to, NULL}) &&
-           conclude(delivery, true, "sendmail took it");
+           set_result(delivery, true, "accepted by sendmail");
 }
 
-static bool give_to_program(struct delivery *delivery)
+static bool send_to_program(struct delivery *delivery)
 {
     const struct letter *letter = delivery->letter;
     buffer_add(&delivery->body, letter->text.data, letter->text.size);
     setenv("KATYDID_NEWS_KIND", letter->kind, 1);
     setenv("KATYDID_NEWS_SUBJECT", letter->subject, 1);
-    return run(delivery, (const char *[]){delivery->destination->place, letter->title, NULL}) &&
-           conclude(delivery, true, "exit 0");
+    return run(delivery, (const char *[]){delivery->destination->target, letter->title, NULL}) &&
+           set_result(delivery, true, "exit 0");
 }
 
 bool delivery_send(const struct destination *destination, const struct letter *letter,
                    char ret_answer[DELIVERY_ANSWER_ROOM])
 {
-    static bool (*const WAYS[])(struct delivery *) = {[DESTINATION_TEXT] = post_text,
-                                                      [DESTINATION_SLACK] = post_to_chat,
-                                                      [DESTINATION_SENDMAIL] = mail_by_sendmail,
-                                                      [DESTINATION_SMTP] = mail_by_server,
-                                                      [DESTINATION_HEARTBEAT] = request,
-                                                      [DESTINATION_EXEC] = give_to_program};
+    static bool (*const SENDERS[])(struct delivery *) = {[DESTINATION_TEXT] = post_text,
+                                                         [DESTINATION_SLACK] = post_to_chat,
+                                                         [DESTINATION_SENDMAIL] = mail_by_sendmail,
+                                                         [DESTINATION_SMTP] = mail_by_server,
+                                                         [DESTINATION_HEARTBEAT] = request,
+                                                         [DESTINATION_EXEC] = send_to_program};
     struct delivery delivery = {.destination = destination, .letter = letter};
     assert(!destination->is_in_file);
-    bool is_sent = WAYS[destination->kind](&delivery);
+    bool is_sent = SENDERS[destination->kind](&delivery);
     memcpy(ret_answer, delivery.answer, sizeof delivery.answer);
     buffer_deinit(&delivery.body);
     buffer_deinit(&delivery.options);

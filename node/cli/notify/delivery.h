@@ -1,7 +1,7 @@
-// delivery.h - a letter on its way: by curl, by sendmail, or to a program of the person's own.
+// delivery.h - delivers an alert message through curl, sendmail or a user-supplied program.
 //
-// katydid speaks neither TLS, HTTP nor SMTP itself. No shell sees a letter, and a URL is in no command line,
-// where every user of the machine could read it. Redirections are not followed.
+// katydid does not implement TLS, HTTP or SMTP itself. The message never passes through a shell, and URLs
+// never appear on a command line, where other users could read them. HTTP redirects are not followed.
 #ifndef NODE_CLI_NOTIFY_DELIVERY_H
 #define NODE_CLI_NOTIFY_DELIVERY_H
 
@@ -10,8 +10,8 @@
 
 enum { DELIVERY_ANSWER_ROOM = 256 };
 
-// The destination is resolved. `ret_answer` is written either way: what the other side said, or why it
-// failed.
+// Sends the message to a destination that destination_resolve() has resolved. Returns true on success. Always
+// fills `ret_answer` with the receiver's response or the error.
 bool delivery_send(const struct destination *destination, const struct letter *letter,
                    char ret_answer[DELIVERY_ANSWER_ROOM]) WARN_UNUSED;
 

@@ -9,7 +9,8 @@
 
 #define LETTERS "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789"
 
-// Of a URL: the @ in front of its host; NULL: none. People write # and ? of a mail password as they are.
+// Returns the @ that ends the login part of a URL, or NULL if there is none. In SMTP URLs, the password may
+// contain unescaped # and ?.
 static const char *find_login_end(const char *url)
 {
     const char *start = strstr(url, "://");
@@ -20,15 +21,15 @@ static const char *read_mailbox(const char *text, size_t size, char out[DESTINAT
 {
     if (!size || size >= DESTINATION_MAILBOX_ROOM || strspn(text, LETTERS "@._+=-") < size ||
         strchr("@-", *text) || text[size - 1] == '@')
-        return "one mail address belongs there, like me@example.org";
+        return "expected one mail address, like me@example.org";
     snprintf(out, DESTINATION_MAILBOX_ROOM, "%.*s", (int)size, text);
     return NULL;
 }
 
 static const char *read_path(const char *text, struct destination *destination)
 {
-    snprintf(destination->place, sizeof destination->place, "%s", text);
-    return text[0] == '/' ? NULL : "a path that begins with / belongs there";
+    snprintf(destination->target, sizeof destination->target, "%s", text);
+    return text[0] == '/' ? NULL : "expected a path that begins with /";
 }
 
 static const char *read_url(const char *text, struct destination *destination)
@@ -39,19 +40,19 @@ static const char *read_url(const char *text, struct destination *destination)
     destination->is_in_file = path != NULL;
     if (path)
         return read_path(path, destination);
-    snprintf(destination->place, sizeof destination->place, "%s", text);
+    snprintf(destination->target, sizeof destination->target, "%s", text);
     destination->has_password = find_login_end(text) != NULL;
-    return host && strcspn(host, "/?#") ? NULL : "a URL belongs there, like https://example.org/path";
+    return host && strcspn(host, "/?#") ? NULL : "expected a URL, like https://example.org/path";
 }
 
-// A login is mostly a mail address, and its @ would be taken for the one in front of the host; # and ? for
-// the end of that.
+// Stores the SMTP server URL and percent-encodes @, # and ? in the login, where curl would read them as
+// delimiters. Logins are often mail addresses. Returns false if the URL is too long.
 static bool set_server(struct destination *destination, const char *text, size_t size)
 {
     const char *login_end = find_login_end(text);
-    char *out = destination->place;
+    char *out = destination->target;
     for (const char *c = text; c < text + size; c++) {
-        if (out + sizeof "%40" > destination->place + sizeof destination->place)
+        if (out + sizeof "%40" > destination->target + sizeof destination->target)
             return false;
         out += sprintf(out, login_end && c < login_end && strchr("@#?", *c) ? "%%%02X" : "%c", *c);
     }
@@ -63,11 +64,11 @@ static const char *read_smtp(const char *text, struct destination *destination)
 {
     const char *host = strstr(text, "://") + 3, *to = strchr(host, '/');
     if (!to || to == host || !set_server(destination, text, (size_t)(to - text)))
-        return "a server and to whom belong there, like smtp://mail.example.org:587/me@example.org";
+        return "expected a server and a recipient, like smtp://mail.example.org:587/me@example.org";
     const char *rest = to + strcspn(to, "?"), *from = text_after(rest, "?from=");
-    const char *fault = read_mailbox(to + 1, (size_t)(rest - to - 1), destination->to);
-    if (fault || !*rest)
-        return fault;
+    const char *error = read_mailbox(to + 1, (size_t)(rest - to - 1), destination->to);
+    if (error || !*rest)
+        return error;
     return from ? read_mailbox(from, strlen(from), destination->from) : "only ?from=ADDRESS may follow";
 }
 
@@ -81,7 +82,7 @@ const char *destination_parse(const char *text, struct destination *ret_destinat
     static const struct {
         const char *prefix;
         enum destination_kind kind;
-        bool is_part; // of what is read
+        bool is_part; // true if the prefix is part of the text passed to `read`
         const char *(*read)(const char *text, struct destination *destination);
     } FORMS[] = {
         {"https://hooks.slack.com/", DESTINATION_SLACK, true, read_url},
@@ -98,7 +99,8 @@ const char *destination_parse(const char *text, struct destination *ret_destinat
     if (strlen(text) >= DESTINATION_ROOM)
         return "it is longer than 1023 characters";
     if (text[strspn(text, LETTERS "!#$%&()*+,-./:;=?@[]_~")])
-        return "it holds a blank, a quote or another odd character; in a URL write it like %20";
+        return "it contains a space, a quote or another invalid character; in a URL, percent-encode it, like "
+               "%20";
     for (size_t i = 0; i < COUNT_OF(FORMS); i++) {
         const char *rest = text_after(text, FORMS[i].prefix);
         if (!rest)
@@ -108,22 +110,22 @@ const char *destination_parse(const char *text, struct destination *ret_destinat
     }
     return strchr(text, '@') && !strchr(text, ':')
                ? "for mail, write mailto: in front of it"
-               : "it begins with none of https://, mailto:, smtp://, slack:, heartbeat:, exec:, file:";
+               : "it must begin with https://, mailto:, smtp://, slack:, heartbeat:, exec: or file:";
 }
 
-static const char *read_kept(const char *text, struct destination *destination)
+static const char *parse_stored(const char *text, struct destination *destination)
 {
-    struct destination kept;
-    const char *fault = destination_parse(text, &kept);
+    struct destination stored;
+    const char *error = destination_parse(text, &stored);
     bool is_url_wanted = destination->kind != DESTINATION_FILE;
-    if (fault)
-        return fault;
-    if (kept.is_in_file || kept.kind == DESTINATION_EXEC || kept.kind == DESTINATION_HEARTBEAT)
-        return "file:, exec: and heartbeat: cannot stand in a file";
-    if (is_url_wanted && kept.kind != DESTINATION_TEXT && kept.kind != DESTINATION_SLACK)
-        return "a URL belongs there, like https://example.org/path";
-    kept.kind = is_url_wanted ? destination->kind : kept.kind;
-    *destination = kept;
+    if (error)
+        return error;
+    if (stored.is_in_file || stored.kind == DESTINATION_EXEC || stored.kind == DESTINATION_HEARTBEAT)
+        return "file:, exec: and heartbeat: are not allowed in a destination file";
+    if (is_url_wanted && stored.kind != DESTINATION_TEXT && stored.kind != DESTINATION_SLACK)
+        return "expected a URL, like https://example.org/path";
+    stored.kind = is_url_wanted ? destination->kind : stored.kind;
+    *destination = stored;
     return NULL;
 }
 
@@ -132,11 +134,11 @@ int destination_resolve(struct destination *destination)
     CLEANUP(buffer_deinit) struct buffer text = {0};
     if (!destination->is_in_file)
         return COMMAND_DONE;
-    int outcome = file_load(destination->place, DESTINATION_ROOM, &text);
+    int outcome = file_load(destination->target, DESTINATION_ROOM, &text);
     buffer_add_u8(&text, 0);
     text.data[strcspn((char *)text.data, "\r\n")] = 0;
-    const char *fault = outcome ? strerror(-outcome) : read_kept((char *)text.data, destination);
-    return fault ? print_failure("%s: %s", destination->place, fault) : COMMAND_DONE;
+    const char *error = outcome ? strerror(-outcome) : parse_stored((char *)text.data, destination);
+    return error ? print_failure("%s: %s", destination->target, error) : COMMAND_DONE;
 }
 
 void destination_show(const char *text, struct buffer *out)

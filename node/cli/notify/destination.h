@@ -1,12 +1,12 @@
-// destination.h - where a channel sends, as people write it.
+// destination.h - parses the destination of an alert channel.
 //
-//   https://ntfy.sh/topic                  a POST of plain text, its title in a header, as ntfy takes it
-//   slack:URL                              a POST of {"text": ...}; hooks.slack.com needs no prefix
-//   mailto:me@example.org                  by the sendmail of the machine that sends
-//   smtp://[USER:PASSWORD@]HOST[:PORT]/TO[?from=ADDRESS]    or smtps://; a password travels under TLS only
-//   heartbeat:URL                          a GET now and then, for a service that minds when it stops
-//   exec:/path                             a program: the title is its argument, the text its input
-//   file:/path                             one of these but exec:, kept in a file on each machine that sends
+//   https://ntfy.sh/topic                  POST of plain text with a Title header, as ntfy expects
+//   slack:URL                              POST of {"text": ...}; hooks.slack.com needs no prefix
+//   mailto:me@example.org                  mail through sendmail on the sending node
+//   smtp://[USER:PASSWORD@]HOST[:PORT]/TO[?from=ADDRESS]    or smtps://; a password requires TLS
+//   heartbeat:URL                          periodic GET, for a dead man's switch
+//   exec:/path                             a program, with the title as argument and the text on stdin
+//   file:/path                             a URL or mail destination, read from a file on the sending node
 #ifndef NODE_CLI_NOTIFY_DESTINATION_H
 #define NODE_CLI_NOTIFY_DESTINATION_H
 
@@ -27,19 +27,21 @@ enum destination_kind {
     DESTINATION_FILE,
 };
 
-struct destination { // its texts are printable ASCII without blanks, quotes and backslashes
+struct destination { // all strings are printable ASCII without spaces, quotes or backslashes
     enum destination_kind kind;
     bool is_in_file;
-    char place[DESTINATION_ROOM];                                      // a URL or a path; of SMTP the server
-    char to[DESTINATION_MAILBOX_ROOM], from[DESTINATION_MAILBOX_ROOM]; // of mail; from may be ""
+    char target[DESTINATION_ROOM]; // a URL or a path; for SMTP, the server's URL
+    char to[DESTINATION_MAILBOX_ROOM], from[DESTINATION_MAILBOX_ROOM]; // mail addresses; `from` may be ""
     bool has_password;
 };
 
-// NULL, or what is wrong with it and what belongs there. Of `heartbeat:file:/path` the kind is that of the
-// heartbeat, and is_in_file says that `place` is a path.
+// Parses a destination. Returns NULL on success, or an error message. For `heartbeat:file:/path`, the kind is
+// DESTINATION_HEARTBEAT, is_in_file is set and `target` is the path.
 const char *destination_parse(const char *text, struct destination *ret_destination);
-// Puts what stands in its file in its place, where it has one. A command_status, said on stderr.
+// If the destination refers to a file, replaces it with the destination stored in that file. Returns a
+// command_status and prints errors to stderr.
 int destination_resolve(struct destination *destination) WARN_UNUSED;
-void destination_show(const char *text, struct buffer *out); // as written, with its end, but for a password
+// Appends the destination as a NUL-terminated string, with any login and password masked.
+void destination_show(const char *text, struct buffer *out);
 
 #endif

@@ -14,8 +14,8 @@
 
 enum {
     TAIL_SIZE = 16 * 1024,
-    ROW_COUNT = 100, // of a job's history
-    CLAIM_MS = 2000, // what has no due time is listed by its claim, which another clock may have dated
+    ROW_COUNT = 100, // number of history rows to fetch
+    CLAIM_MS = 2000, // clock tolerance for runs that are listed by claim time, not due time
 };
 
 void letter_deinit(struct letter *letter)
@@ -23,7 +23,7 @@ void letter_deinit(struct letter *letter)
     buffer_deinit(&letter->text);
 }
 
-// --- harmless text ---
+// --- escaping ---
 
 PRINTF_LIKE(2, 3) static void set_title(struct letter *letter, const char *format, ...)
 {
@@ -33,13 +33,14 @@ PRINTF_LIKE(2, 3) static void set_title(struct letter *letter, const char *forma
             *c = '?';
 }
 
-// The agent says it, and may be in wrong hands; a title is an argument of a program that root runs.
+// Returns the node name if it is valid, or else "?". The name comes from a possibly compromised agent and
+// ends up in an argument of a program that may run as root.
 static const char *checked_name(const char *node)
 {
     return name_is_valid(bytes_of_text(node)) ? node : "?";
 }
 
-static void add_harmless(struct letter *letter, struct bytes line)
+static void add_escaped(struct letter *letter, struct bytes line)
 {
     CLEANUP(buffer_deinit) struct buffer safe = {0};
     terminal_escape(line, TERMINAL_MANY_LINES, &safe);
@@ -55,7 +56,7 @@ PRINTF_LIKE(2, 3) static void add_line(struct letter *letter, const char *format
 {
     char line[2 * LETTER_LINE_SIZE];
     FORMAT_TEXT(line, format);
-    add_harmless(letter, bytes_of_text(line));
+    add_escaped(letter, bytes_of_text(line));
 }
 
 static struct print_text time_text(int64_t at_ms)
@@ -86,7 +87,8 @@ void letter_find_tail(struct client *client, const struct run_id *run, size_t li
         buffer_add(out, tail.data + start, tail.size - start);
 }
 
-// Each line is marked, so that none passes for ours. Of a progress bar a screen would show the last state.
+// Quotes the last lines of the run's output, each prefixed with "| " so that it cannot pass for katydid's own
+// text. Of a line with carriage returns, such as a progress bar, only the final state is kept.
 static void add_tail(struct client *client, const struct run_id *run, struct letter *letter)
 {
     CLEANUP(buffer_deinit) struct buffer tail = {0};
@@ -100,25 +102,25 @@ static void add_tail(struct client *client, const struct run_id *run, struct let
         size -= size && start[size - 1] == '\r';
         const uint8_t *back = memrchr(start, '\r', size);
         buffer_add_text(&letter->text, "| ");
-        add_harmless(letter,
-                     back ? bytes_of(back + 1, size - (size_t)(back + 1 - start)) : bytes_of(start, size));
+        add_escaped(letter,
+                    back ? bytes_of(back + 1, size - (size_t)(back + 1 - start)) : bytes_of(start, size));
     }
 }
 
 // --- jobs ---
 
 struct findings {
-    struct arena arena; // of the texts
+    struct arena arena; // holds the strings of this struct
     char job[NAME_JOB_ROOM];
-    const char *problem;     // why it cannot run
-    struct control_run bad;  // what the news is about; status open: it is not among the newest
-    struct control_run part; // of that, the first that went wrong
-    struct control_run good; // the newest that ended well
-    uint64_t in_a_row;       // up to `bad`, as far as the rows go
-    bool is_row_whole;       // what was before them is known to be well, or there was nothing
+    const char *problem;     // why the job cannot run, or ""
+    struct control_run bad;  // the run that the alert is about; status is LEDGER_OPEN if not found
+    struct control_run part; // the first failed task of `bad`, if that is a fan-out run
+    struct control_run good; // the newest successful run
+    uint64_t in_a_row;       // consecutive failures up to `bad`, within the fetched rows
+    bool is_count_exact;     // true if `in_a_row` is exact rather than a lower bound
 };
 
-static struct control_run keep(struct findings *found, const struct control_run *row)
+static struct control_run copy_row(struct findings *found, const struct control_run *row)
 {
     struct control_run kept = *row;
     kept.node = arena_text(&found->arena, bytes_of_text(row->node));
@@ -142,54 +144,55 @@ static int find_job(struct client *client, const struct news *news, struct findi
     return client_end(client);
 }
 
-static bool went_wrong(const struct control_run *row)
+static bool has_failed(const struct control_run *row)
 {
-    return jobs_went_wrong(&(struct jobs_last){row->due_ms, row->status});
+    return jobs_is_failure(&(struct jobs_last){row->due_ms, row->status});
 }
 
-// Rows come newest first. True: it is the one that the news is about.
-static bool take_row(struct findings *found, const struct news *news, const struct control_run *row)
+// Updates `found` with one history row; rows arrive newest first. Returns true if this is the run that the
+// alert is about.
+static bool scan_row(struct findings *found, const struct news *news, const struct control_run *row)
 {
-    bool is_meant = !found->bad.status && row->status == news->status &&
+    bool is_match = !found->bad.status && row->status == news->status &&
                     row->due_ms <= news->bad_ms + CLAIM_MS * !hash_is_zero(&row->cause);
-    if (is_meant)
-        found->bad = keep(found, row);
+    if (is_match)
+        found->bad = copy_row(found, row);
     if (row->status == LEDGER_OK && !found->good.status)
-        found->good = keep(found, row);
-    found->is_row_whole |= found->bad.status && row->status == LEDGER_OK;
-    if (found->bad.status && !found->is_row_whole && went_wrong(row))
+        found->good = copy_row(found, row);
+    found->is_count_exact |= found->bad.status && row->status == LEDGER_OK;
+    if (found->bad.status && !found->is_count_exact && has_failed(row))
         found->in_a_row += MAX_OF(row->count, UINT64_C(1));
-    return is_meant;
+    return is_match;
 }
 
-// Without them the news is told all the same.
+// Fetches the job's recent history. Errors are ignored, because the alert is sent even without these details.
 static void find_rows(struct client *client, const struct news *news, struct findings *found)
 {
     struct control_reply reply;
     size_t count = 0;
-    bool is_meant = false;
+    bool is_match = false;
     client_send(client,
                 &(struct control_request){.kind = CONTROL_RUNS, .job = found->job, .limit = ROW_COUNT});
     while (client_next(client, CONTROL_REPLY_RUN, &reply)) {
         const struct control_run *row = &reply.is.run;
         count += !row->is_part;
         if (!row->is_part)
-            is_meant = take_row(found, news, row);
-        else if (is_meant && !found->part.status && went_wrong(row))
-            found->part = keep(found, row);
+            is_match = scan_row(found, news, row);
+        else if (is_match && !found->part.status && has_failed(row))
+            found->part = copy_row(found, row);
     }
-    found->is_row_whole |= count < ROW_COUNT;
+    found->is_count_exact |= count < ROW_COUNT;
 }
 
-static const struct control_run *find_culprit(const struct findings *found)
+static const struct control_run *failed_row(const struct findings *found)
 {
     return found->part.status ? &found->part : &found->bad;
 }
 
-// "failed on nas: exit 12"
+// Describes the outcome for the title, like "failed on nas: exit 12".
 static struct print_text describe_end(const struct news *news, const struct findings *found)
 {
-    const struct control_run *row = find_culprit(found);
+    const struct control_run *row = failed_row(found);
     bool has_node = row->status && news->status > LEDGER_MISSED && row->node[0],
          is_failure = row->status == LEDGER_FAILED;
     struct print_text how = {""};
@@ -201,12 +204,12 @@ static struct print_text describe_end(const struct news *news, const struct find
                         has_node ? checked_name(row->node) : "", how.text);
 }
 
-// "due Sun 02:30, took 48s, 3 times in a row", and why.
+// Adds a line like "due Sun 02:30, took 48s, 3 times in a row", followed by the reason for the failure.
 static void add_facts(const struct news *news, const struct findings *found, struct letter *letter)
 {
-    const struct control_run *bad = &found->bad, *row = find_culprit(found);
+    const struct control_run *bad = &found->bad, *row = failed_row(found);
     CLEANUP(buffer_deinit) struct buffer line = {0};
-    buffer_add_format(&line, "%s %s", hash_is_zero(&bad->cause) ? "due" : "begun",
+    buffer_add_format(&line, "%s %s", hash_is_zero(&bad->cause) ? "due" : "started",
                       time_text(bad->status ? bad->due_ms : news->bad_ms).text);
     if (bad->count > 1)
         buffer_add_format(&line, " to %s", time_text(bad->last_due_ms).text);
@@ -215,9 +218,9 @@ static void add_facts(const struct news *news, const struct findings *found, str
     if (row->attempt > 1)
         buffer_add_format(&line, ", %u attempts", (unsigned)row->attempt);
     if (found->in_a_row > 1)
-        buffer_add_format(&line, ", %s%llu times in a row", found->is_row_whole ? "" : "at least ",
+        buffer_add_format(&line, ", %s%llu times in a row", found->is_count_exact ? "" : "at least ",
                           (unsigned long long)found->in_a_row);
-    add_harmless(letter, buffer_view(&line));
+    add_escaped(letter, buffer_view(&line));
     const char *reason = news->status == LEDGER_BLOCKED && found->problem[0] ? found->problem
                          : row->status                                       ? row->reason
                                                                              : "";
@@ -229,7 +232,7 @@ static void add_facts(const struct news *news, const struct findings *found, str
                  reason_text(reason).text);
 }
 
-static void add_good(const struct findings *found, struct letter *letter)
+static void add_last_success(const struct findings *found, struct letter *letter)
 {
     const struct control_run *good = &found->good;
     if (good->status)
@@ -237,24 +240,24 @@ static void add_good(const struct findings *found, struct letter *letter)
                  good->node[0] ? " on " : "", good->node);
 }
 
-static void tell_of_job(struct client *client, const struct news *news, const struct findings *found,
-                        struct letter *letter)
+static void format_job_alert(struct client *client, const struct news *news, const struct findings *found,
+                             struct letter *letter)
 {
-    const struct control_run *row = find_culprit(found);
+    const struct control_run *row = failed_row(found);
     const char *name = letter->subject;
     const char *channel = definition_channel_name(found->job);
-    if (news->kind == NEWS_WELL) {
-        set_title(letter, "%s is well again", name);
-        add_good(found, letter);
+    if (news->kind == NEWS_RECOVERED) {
+        set_title(letter, "%s has recovered", name);
+        add_last_success(found, letter);
         buffer_add_u8(&letter->text, '\n');
         add_line(letter, "katydid runs %s", name);
         return;
     }
-    set_title(letter, "%s%s %s%s", news->kind == NEWS_STILL ? "still: " : "", name,
-              describe_end(news, found).text, news->kind == NEWS_PASSED ? ", and is well again" : "");
+    set_title(letter, "%s%s %s%s", news->kind == NEWS_REMINDER ? "still: " : "", name,
+              describe_end(news, found).text, news->kind == NEWS_TRANSIENT ? ", and has recovered" : "");
     add_facts(news, found, letter);
     if (found->good.last_due_ms > news->bad_ms)
-        add_good(found, letter);
+        add_last_success(found, letter);
     if (row->output_bytes)
         add_tail(client, &row->run, letter);
     buffer_add_u8(&letter->text, '\n');
@@ -266,38 +269,38 @@ static void tell_of_job(struct client *client, const struct news *news, const st
         add_line(letter, "katydid %s %s", news->status == LEDGER_MISSED ? "runs" : "why", name);
 }
 
-static int write_of_job(struct client *client, const struct news *news, struct letter *letter)
+static int write_job_alert(struct client *client, const struct news *news, struct letter *letter)
 {
     struct findings found = {.arena.ceiling = SIZE_MAX};
     int status = find_job(client, news, &found);
     if (status == COMMAND_DONE && found.job[0]) {
         snprintf(letter->subject, sizeof letter->subject, "%s", name_short_job(found.job));
         find_rows(client, news, &found);
-        tell_of_job(client, news, &found, letter);
+        format_job_alert(client, news, &found, letter);
     }
     arena_deinit(&found.arena);
     return status;
 }
 
-// --- machines ---
+// --- nodes ---
 
-static void tell_of_machine(const struct news *news, struct letter *letter)
+static void format_node_alert(const struct news *news, struct letter *letter)
 {
     const char *name = letter->subject;
     const struct print_text since = time_text(news->bad_ms),
                             span = print_duration((news->at_ms - news->bad_ms) / 1000 * 1000);
-    if (news->kind == NEWS_WELL) {
+    if (news->kind == NEWS_RECOVERED) {
         set_title(letter, "%s is back", name);
-        add_line(letter, "it was away since %s, for %s", since.text, span.text);
+        add_line(letter, "it had been offline since %s, for %s", since.text, span.text);
         return;
     }
-    set_title(letter, "%s%s is away", news->kind == NEWS_STILL ? "still: " : "", name);
-    add_line(letter, "it has not answered since %s, for %s", since.text, span.text);
-    add_line(letter, "if it is gone for good: katydid expel %s", name);
+    set_title(letter, "%s%s is offline", news->kind == NEWS_REMINDER ? "still: " : "", name);
+    add_line(letter, "it has not responded since %s, for %s", since.text, span.text);
+    add_line(letter, "to remove it permanently: katydid expel %s", name);
     buffer_add_text(&letter->text, "\nkatydid status\n");
 }
 
-static int write_of_machine(struct client *client, const struct news *news, struct letter *letter)
+static int write_node_alert(struct client *client, const struct news *news, struct letter *letter)
 {
     struct control_reply reply;
     client_send(client, &(struct control_request){.kind = CONTROL_MEMBERS});
@@ -305,15 +308,17 @@ static int write_of_machine(struct client *client, const struct news *news, stru
         if (node_id_equal(&reply.is.member.node, &news->subject))
             snprintf(letter->subject, sizeof letter->subject, "%s", checked_name(reply.is.member.name));
     if (letter->subject[0])
-        tell_of_machine(news, letter);
+        format_node_alert(news, letter);
     return client_end(client);
 }
 
 int letter_write(struct client *client, const struct news *news, const char *channel,
                  struct letter *ret_letter)
 {
-    static const char *const KINDS[] = {
-        [NEWS_BEGAN] = "bad", [NEWS_STILL] = "reminder", [NEWS_WELL] = "well", [NEWS_PASSED] = "passed"};
+    static const char *const KINDS[] = {[NEWS_FAILING] = "bad",
+                                        [NEWS_REMINDER] = "reminder",
+                                        [NEWS_RECOVERED] = "well",
+                                        [NEWS_TRANSIENT] = "passed"};
     struct letter *letter = ret_letter;
     struct control_reply reply;
     char fleet[NAME_ROOM];
@@ -324,10 +329,11 @@ int letter_write(struct client *client, const struct news *news, const char *cha
     snprintf(letter->node, sizeof letter->node, "%s", reply.is.status.node_name);
     snprintf(fleet, sizeof fleet, "%s", reply.is.status.fleet_name);
     if (news) {
-        status = news->status ? write_of_job(client, news, letter) : write_of_machine(client, news, letter);
+        status =
+            news->status ? write_job_alert(client, news, letter) : write_node_alert(client, news, letter);
     } else {
         set_title(letter, "a test of %s", channel);
-        add_line(letter, "News of jobs and machines will come this way.");
+        add_line(letter, "Alerts about jobs and nodes will arrive here.");
     }
     add_line(letter, "(fleet %s, sent by %s)", fleet, letter->node);
     return status;

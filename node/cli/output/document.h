@@ -6,8 +6,9 @@
 
 #include "node/io/json/document.h"
 
-// Both write to stdout and drop the reference.
+// Both functions print JSON to stdout and release the caller's reference.
 void document_print(json_t *document);
-void document_print_line(json_t *item); // flushes, for readers that follow the stream
+// Prints one compact line and flushes it, for readers that follow the stream.
+void document_print_line(json_t *item);
 
 #endif

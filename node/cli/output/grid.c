@@ -8,7 +8,7 @@
 enum {
     GAP_WIDTH = 2,
     CUT_WIDTH_MIN = 14,
-    BESIDE_WIDTH_MIN = 32, // with less room a sentence that does not fit goes below its row
+    BESIDE_WIDTH_MIN = 32, // if the last column is narrower, long text goes below its row
     BELOW_INDENT = 2,
 };
 
@@ -75,13 +75,13 @@ void grid_sort(struct grid *grid)
 }
 
 struct layout {
-    size_t widths[GRID_COLUMN_COUNT_MAX]; // 0: left out
-    size_t width;                         // of a line
+    size_t widths[GRID_COLUMN_COUNT_MAX]; // width of each column, or 0 if it is dropped
+    size_t width;                         // available line width
     bool has_colour;
     FILE *out;
 };
 
-// Of all columns but the last, each with its gap.
+// Returns the total width of all columns except the last, including the gaps.
 static size_t front_width(const struct grid *grid, const size_t *widths)
 {
     size_t total = 0;
@@ -90,11 +90,12 @@ static size_t front_width(const struct grid *grid, const size_t *widths)
     return total;
 }
 
-// The widest of those that may give way first. False: that is not enough, and nothing was changed.
-static bool cut_to_fit(const struct grid *grid, struct layout *layout, size_t room)
+// Narrows the truncatable columns, widest first, until the columns before the last fit into `space`. Returns
+// false and changes nothing if they cannot fit.
+static bool cut_to_fit(const struct grid *grid, struct layout *layout, size_t space)
 {
     struct layout cut = *layout;
-    while (front_width(grid, cut.widths) > room) {
+    while (front_width(grid, cut.widths) > space) {
         size_t *widest = NULL;
         for (size_t i = 0; i + 1 < grid->column_count; i++)
             if (grid->may_cut[i] && cut.widths[i] > (widest ? *widest : CUT_WIDTH_MIN))
@@ -110,8 +111,8 @@ static bool cut_to_fit(const struct grid *grid, struct layout *layout, size_t ro
 static void fit(const struct grid *grid, struct layout *layout)
 {
     size_t last = grid->column_count - 1, heading = grid->cells[last].width;
-    size_t room = heading ? layout->width - heading : layout->width + GAP_WIDTH;
-    for (size_t i = last; !cut_to_fit(grid, layout, room) && i > 0; i--)
+    size_t space = heading ? layout->width - heading : layout->width + GAP_WIDTH;
+    for (size_t i = last; !cut_to_fit(grid, layout, space) && i > 0; i--)
         if (grid->may_drop[i - 1])
             layout->widths[i - 1] = 0;
 }
@@ -122,7 +123,7 @@ static void print_blanks(size_t count, FILE *out)
         putc_unlocked(' ', out);
 }
 
-// Returns the columns it took.
+// Prints a cell, truncated to `width`. Returns the number of terminal columns used.
 static size_t print_cell(const struct layout *layout, const struct grid_cell *cell, size_t width)
 {
     enum terminal_colour colour = layout->has_colour ? cell->colour : TERMINAL_PLAIN;
@@ -140,9 +141,9 @@ static void print_last(const struct grid *grid, const struct layout *layout, con
                        size_t column)
 {
     enum terminal_colour colour = layout->has_colour ? cell->colour : TERMINAL_PLAIN;
-    size_t start = front_width(grid, layout->widths), room = layout->width - MIN_OF(start, layout->width);
+    size_t start = front_width(grid, layout->widths), space = layout->width - MIN_OF(start, layout->width);
     bool is_heading = cell < grid->cells + grid->column_count;
-    if (!is_heading && (grid->is_last_below || (cell->width > room && room < BESIDE_WIDTH_MIN))) {
+    if (!is_heading && (grid->is_last_below || (cell->width > space && space < BESIDE_WIDTH_MIN))) {
         putc('\n', layout->out);
         column = 0;
         start = BELOW_INDENT;
@@ -153,13 +154,13 @@ static void print_last(const struct grid *grid, const struct layout *layout, con
     fputs(terminal_reset(colour), layout->out);
 }
 
-// Blanks are written only where something follows them.
+// Prints one row without trailing spaces.
 static void print_row(const struct grid *grid, const struct layout *layout, const struct grid_cell *cells)
 {
     size_t last = grid->column_count - 1, column = 0, start = 0;
     for (size_t i = 0; i < last; i++) {
         size_t width = layout->widths[i];
-        if (i == 0 && cells[i].width > width) { // a name is there to be typed
+        if (i == 0 && cells[i].width > width) { // never truncate a name: users need to type it
             print_cell(layout, &cells[i], cells[i].width);
             putc('\n', layout->out);
         } else if (width && cells[i].text[0]) {

@@ -1,4 +1,4 @@
-// local_time.h - an instant as people read it: on the wall of a zone.
+// local_time.h - formats timestamps as local time in a given time zone.
 #ifndef NODE_CLI_OUTPUT_LOCAL_TIME_H
 #define NODE_CLI_OUTPUT_LOCAL_TIME_H
 
@@ -6,18 +6,18 @@
 #include "node/core/calendar/zone.h"
 #include "proto/reason.h"
 
-// "Sun 02:30" within six days of now, "Sun 2026-11-22 02:30" beyond; seconds only where they are not
-// zero. "-" when at_ms is 0.
+// Formats a time as "Sun 02:30" if it is within six days of now, or else as "Sun 2026-11-22 02:30". Seconds
+// appear only if they are not zero. Returns "-" if `at_ms` is 0.
 struct print_text local_time_short(const struct zone *zone, int64_t at_ms, int64_t now_ms);
-// The same with the seconds in any case, for columns where some times have them.
+// Like local_time_short(), but always includes the seconds, so that table columns line up.
 struct print_text local_time_exact(const struct zone *zone, int64_t at_ms, int64_t now_ms);
-// "Sun 2026-11-22 02:30:00 CET".
+// Formats a time as "Sun 2026-11-22 02:30:00 CET".
 struct print_text local_time_long(const struct zone *zone, int64_t at_ms);
-// "02:29:58.0": the time of day, to a tenth of a second.
+// Formats the time of day to a tenth of a second, like "02:29:58.0".
 struct print_text local_time_of_day(const struct zone *zone, int64_t at_ms);
 // Renders a packed reason with its times as local_time_short prints them.
 struct reason_text local_time_reason(const struct zone *zone, const char *packed, int64_t now_ms);
-// True when both lie on the same day of the zone's calendar.
+// Returns true if both times fall on the same calendar day in `zone`.
 bool local_time_same_day(const struct zone *zone, int64_t a_ms, int64_t b_ms);
 
 #endif

@@ -4,7 +4,7 @@
 
 enum {
     GAP_WIDTH = 2,
-    COLUMN_WIDTH_MIN = 7, // the words for states stay whole
+    COLUMN_WIDTH_MIN = 7, // wide enough for state names such as "running"
 };
 
 void page_deinit(struct page *page)
@@ -12,8 +12,8 @@ void page_deinit(struct page *page)
     buffer_deinit(&page->text);
 }
 
-// Drops whole characters from the end of an escaped text until it has room for the mark, and sets that.
-static void cut(char *text, size_t width)
+// Truncates escaped text at a character boundary and appends ">", so that it fits into `width` columns.
+static void truncate_text(char *text, size_t width)
 {
     size_t size = terminal_fitting_size(text, width - 1);
     text[size] = '>';
@@ -27,7 +27,7 @@ static void add(struct page *page, const char *text, enum terminal_colour colour
         return;
     AUTO_FREE char *shown = terminal_escape_text(text);
     if (terminal_width(shown) > width)
-        cut(shown, width);
+        truncate_text(shown, width);
     for (; page->blank_count; page->blank_count--)
         buffer_add_u8(&page->text, ' ');
     buffer_add_text(&page->text, terminal_start(page->has_colour ? colour : TERMINAL_PLAIN));
@@ -61,12 +61,12 @@ void page_end_line(struct page *page)
     page->column = page->blank_count = 0;
 }
 
-static void narrow(size_t *widths, size_t count, size_t room)
+static void narrow(size_t *widths, size_t count, size_t space)
 {
     size_t total = GAP_WIDTH * (count - 1);
     for (size_t i = 0; i < count; i++)
         total += widths[i];
-    for (; total > room; total--) {
+    for (; total > space; total--) {
         size_t widest = 0;
         for (size_t i = 1; i < count; i++)
             widest = widths[i] >= widths[widest] ? i : widest;

@@ -12,11 +12,11 @@ enum { SHOWN_ID_SIZE = 4 };
 
 void part_rows_add(struct part_rows *parts, const struct control_run *row)
 {
-    struct control_run *kept = APPEND(parts->rows, parts->count, parts->capacity);
+    struct control_run *copy = APPEND(parts->rows, parts->count, parts->capacity);
     parts->texts.ceiling = SIZE_MAX;
-    *kept = *row;
-    const char **texts[] = {&kept->job,    &kept->owner,        &kept->node,
-                            &kept->reason, &kept->trigger_text, &kept->part_text};
+    *copy = *row;
+    const char **texts[] = {&copy->job,    &copy->owner,        &copy->node,
+                            &copy->reason, &copy->trigger_text, &copy->part_text};
     for (size_t i = 0; i < COUNT_OF(texts); i++)
         *texts[i] = arena_text(&parts->texts, bytes_of_text(*texts[i]));
 }
@@ -41,12 +41,12 @@ void part_rows_deinit(struct part_rows *parts)
 
 static void add_row(struct grid *grid, const struct control_run *row)
 {
-    bool has_taken = row->started_ms && row->ended_ms;
+    bool has_duration = row->started_ms && row->ended_ms;
     grid_add(grid, row->part_text);
     grid_add_colour(grid, ledger_status_text(row->status), terminal_colour_of(row->status));
     grid_add(grid, row->node[0] ? row->node : "-");
     grid_add(grid, row->has_run ? print_format("%u", (unsigned)row->attempt).text : "-");
-    grid_add(grid, has_taken ? print_duration(MAX_OF(row->ended_ms - row->started_ms, 0)).text : "-");
+    grid_add(grid, has_duration ? print_duration(MAX_OF(row->ended_ms - row->started_ms, 0)).text : "-");
     grid_add(grid, row->has_run ? print_hex(&row->run, SHOWN_ID_SIZE).text : "-");
     grid_add(grid, reason_text(row->reason).text);
 }

@@ -12,11 +12,11 @@ static void PRINTF_LIKE(3, 0) write_line(FILE *out, const char *prefix, const ch
     int size = vasprintf(&text, format, values);
     if (size < 0)
         abort();
-    CLEANUP(buffer_deinit) struct buffer harmless = {0};
-    terminal_escape(bytes_of(text, (size_t)size), TERMINAL_ONE_LINE, &harmless);
+    CLEANUP(buffer_deinit) struct buffer escaped = {0};
+    terminal_escape(bytes_of(text, (size_t)size), TERMINAL_ONE_LINE, &escaped);
     if (out == stderr)
-        fflush(stdout); // what was printed before is read before
-    fprintf(out, "%s%.*s\n", prefix, (int)harmless.size, harmless.data ? (const char *)harmless.data : "");
+        fflush(stdout); // keeps stdout and stderr in order
+    fprintf(out, "%s%.*s\n", prefix, (int)escaped.size, escaped.data ? (const char *)escaped.data : "");
 }
 
 #define WRITE_LINE(out, prefix, format)                                                                      \
@@ -57,10 +57,10 @@ void print_line(const char *format, ...)
 
 void print_lines(struct bytes text)
 {
-    CLEANUP(buffer_deinit) struct buffer harmless = {0};
-    terminal_escape(text, TERMINAL_MANY_LINES, &harmless);
-    if (harmless.size)
-        fwrite(harmless.data, 1, harmless.size, stdout);
+    CLEANUP(buffer_deinit) struct buffer escaped = {0};
+    terminal_escape(text, TERMINAL_MANY_LINES, &escaped);
+    if (escaped.size)
+        fwrite(escaped.data, 1, escaped.size, stdout);
 }
 
 struct print_text print_format(const char *format, ...)
@@ -81,13 +81,14 @@ char *print_new(const char *format, ...)
     return text;
 }
 
-static struct print_text print_units(const char *sign, uint64_t amount, uint64_t part_count,
+static struct print_text print_units(const char *sign, uint64_t amount, uint64_t minors_per_major,
                                      const char units[3])
 {
-    unsigned long long whole = amount / part_count, part = amount % part_count;
-    if (part == 0)
-        return print_format("%s%llu%c", sign, whole, units[0]);
-    return print_format("%s%llu%c%0*llu%c", sign, whole, units[0], part_count == 24 ? 1 : 2, part, units[1]);
+    unsigned long long major = amount / minors_per_major, minor = amount % minors_per_major;
+    if (minor == 0)
+        return print_format("%s%llu%c", sign, major, units[0]);
+    return print_format("%s%llu%c%0*llu%c", sign, major, units[0], minors_per_major == 24 ? 1 : 2, minor,
+                        units[1]);
 }
 
 struct print_text print_duration(int64_t ms)

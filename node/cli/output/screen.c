@@ -8,7 +8,8 @@
 #include <sys/ioctl.h>
 #include <unistd.h>
 
-// The second screen, no cursor, and no wrapping: a terminal may take a character for wider than we do.
+// Switches to the alternate screen, hides the cursor and disables line wrap, because the terminal may draw a
+// character wider than we expect.
 #define ENTER "\x1b[?1049h\x1b[?25l\x1b[?7l"
 #define LEAVE "\x1b[0m\x1b[?7h\x1b[?25h\x1b[?1049l"
 
@@ -51,17 +52,17 @@ static void leave(const struct screen *screen)
 
 int screen_open(struct screen *ret_screen)
 {
-    static const int TAKEN[] = {SIGINT, SIGTERM, SIGHUP, SIGQUIT, SIGTSTP, SIGCONT, SIGWINCH};
-    sigset_t taken;
-    sigemptyset(&taken);
-    for (size_t i = 0; i < COUNT_OF(TAKEN); i++)
-        sigaddset(&taken, TAKEN[i]);
-    int signals = signalfd(-1, &taken, SFD_CLOEXEC | SFD_NONBLOCK);
+    static const int HANDLED[] = {SIGINT, SIGTERM, SIGHUP, SIGQUIT, SIGTSTP, SIGCONT, SIGWINCH};
+    sigset_t handled;
+    sigemptyset(&handled);
+    for (size_t i = 0; i < COUNT_OF(HANDLED); i++)
+        sigaddset(&handled, HANDLED[i]);
+    int signals = signalfd(-1, &handled, SFD_CLOEXEC | SFD_NONBLOCK);
     if (signals < 0)
         return -errno;
     *ret_screen = (struct screen){.signals = signals};
     ret_screen->has_keys = tcgetattr(STDIN_FILENO, &ret_screen->modes_before) == 0;
-    sigprocmask(SIG_BLOCK, &taken, &ret_screen->mask_before);
+    sigprocmask(SIG_BLOCK, &handled, &ret_screen->mask_before);
     enter(ret_screen);
     return 0;
 }
@@ -74,8 +75,8 @@ void screen_close(struct screen *screen)
     sigprocmask(SIG_SETMASK, &screen->mask_before, NULL);
 }
 
-// Without its end; empty behind the last.
-static struct bytes take_line(struct bytes *rest)
+// Removes the first line from `rest` and returns it without its newline. Returns an empty line at the end.
+static struct bytes next_line(struct bytes *rest)
 {
     const uint8_t *end = rest->size ? memchr(rest->data, '\n', rest->size) : NULL;
     if (!end)
@@ -91,7 +92,7 @@ void screen_show(struct screen *screen, const struct page *page, size_t height)
     if (!before.size)
         fputs("\x1b[2J", stdout);
     for (size_t row = 1; row <= height; row++) {
-        struct bytes old = take_line(&before), line = take_line(&after);
+        struct bytes old = next_line(&before), line = next_line(&after);
         if (!bytes_equal(old, line))
             printf("\x1b[%zuH\x1b[K%.*s", row, (int)line.size, (const char *)line.data);
     }
@@ -100,7 +101,7 @@ void screen_show(struct screen *screen, const struct page *page, size_t height)
     buffer_add(&screen->shown, page->text.data, page->text.size);
 }
 
-// Ctrl-Z: the shell gets its terminal back until we go on.
+// Handles Ctrl-Z: restores the terminal for the shell and stops the process until it is continued.
 static void suspend(const struct screen *screen)
 {
     sigset_t stop;
@@ -112,7 +113,7 @@ static void suspend(const struct screen *screen)
     sigprocmask(SIG_BLOCK, &stop, NULL);
 }
 
-static enum screen_event take_signal(struct screen *screen)
+static enum screen_event handle_signal(struct screen *screen)
 {
     struct signalfd_siginfo signal;
     if (read(screen->signals, &signal, sizeof signal) != (ssize_t)sizeof signal)
@@ -127,7 +128,7 @@ static enum screen_event take_signal(struct screen *screen)
     return SCREEN_CHANGED;
 }
 
-static enum screen_event take_keys(struct screen *screen)
+static enum screen_event handle_keys(struct screen *screen)
 {
     char keys[64];
     ssize_t size = read(STDIN_FILENO, keys, sizeof keys);
@@ -141,16 +142,16 @@ static enum screen_event take_keys(struct screen *screen)
     return SCREEN_CHANGED;
 }
 
-enum screen_event screen_wait(struct screen *screen, int descriptor, uint64_t most_ms)
+enum screen_event screen_wait(struct screen *screen, int descriptor, uint64_t timeout_ms)
 {
     struct pollfd watched[] = {{.fd = screen->signals, .events = POLLIN},
                                {.fd = screen->has_keys ? STDIN_FILENO : -1, .events = POLLIN},
                                {.fd = descriptor, .events = POLLIN}};
     if (ferror(stdout))
         return SCREEN_QUIT;
-    if (poll(watched, COUNT_OF(watched), (int)most_ms) <= 0)
+    if (poll(watched, COUNT_OF(watched), (int)timeout_ms) <= 0)
         return SCREEN_NOTHING;
     if (watched[0].revents)
-        return take_signal(screen);
-    return watched[1].revents ? take_keys(screen) : SCREEN_READABLE;
+        return handle_signal(screen);
+    return watched[1].revents ? handle_keys(screen) : SCREEN_READABLE;
 }

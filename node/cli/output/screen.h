@@ -1,11 +1,11 @@
-// screen.h - the whole terminal for one command, and the terminal as it was afterwards.
+// screen.h - full-screen terminal mode, using plain ANSI escape sequences.
 //
-// Plain ANSI sequences. While it is open, signals that end or stop the process and those of a new size are
-// taken in screen_wait and nowhere else, so there is no way out on which the terminal is not put back.
+// While the screen is open, termination, stop and resize signals are blocked and handled only in
+// screen_wait(). This ensures that the terminal is restored on every way out.
 #ifndef NODE_CLI_OUTPUT_SCREEN_H
 #define NODE_CLI_OUTPUT_SCREEN_H
 
-#include <sys/signalfd.h> // sigset_t, whatever the standard asked for
+#include <sys/signalfd.h> // defines sigset_t regardless of feature test macros
 #include <termios.h>
 
 #include "node/cli/output/page.h"
@@ -17,28 +17,29 @@ struct screen_size {
 struct screen {
     int signals;
     sigset_t mask_before;
-    bool has_keys; // stdin is a terminal
+    bool has_keys; // true if stdin is a terminal
     struct termios modes_before;
-    struct buffer shown; // owned: the lines that stand there; empty: nobody knows
+    struct buffer shown; // owned; the lines now on screen, or empty to force a full redraw
 };
 
 enum screen_event {
-    SCREEN_NOTHING,  // the time is up, or a key means nothing
-    SCREEN_READABLE, // the descriptor is
-    SCREEN_CHANGED,  // it has to be drawn anew
-    SCREEN_QUIT,     // q, Ctrl-C, TERM, or the terminal is gone
+    SCREEN_NOTHING,  // timeout, or a key without a function
+    SCREEN_READABLE, // the descriptor is readable
+    SCREEN_CHANGED,  // the screen must be redrawn
+    SCREEN_QUIT,     // q, Ctrl-C, SIGTERM, or the terminal was closed
 };
 
-bool screen_is_possible(void);        // stdout is a terminal that can move its cursor
-struct screen_size screen_size(void); // of stdout; 80 by 24 where it has none
+bool screen_is_possible(void); // Returns true if stdout is a terminal that supports cursor movement.
+// Returns the size of the terminal on stdout, or 80x24 if it is unknown.
+struct screen_size screen_size(void);
 
-// 0 or -errno.
+// Switches the terminal to full-screen mode. Returns 0 or -errno.
 int screen_open(struct screen *ret_screen) WARN_UNUSED;
 void screen_close(struct screen *screen);
 
-// Sends the lines that differ from those that stand there; those below the last row are left out.
+// Draws the page, sending only the lines that changed. Lines beyond `height` are omitted.
 void screen_show(struct screen *screen, const struct page *page, size_t height);
-// `descriptor` may be -1.
-enum screen_event screen_wait(struct screen *screen, int descriptor, uint64_t most_ms);
+// Waits up to `timeout_ms` for a key, a signal or input on `descriptor`, which may be -1.
+enum screen_event screen_wait(struct screen *screen, int descriptor, uint64_t timeout_ms);
 
 #endif

@@ -7,19 +7,19 @@
 
 #include "proto/name.h"
 
-struct range { // lists of them are in order
+struct range { // inclusive code point range; the tables below are sorted
     uint32_t first, last;
 };
 
-// Zero columns: combining marks, joiners, variation selectors.
-static const struct range NARROWEST[] = {
+// Zero-width characters: combining marks, joiners and variation selectors.
+static const struct range ZERO_WIDTH[] = {
     {0x0300, 0x036f}, {0x0483, 0x0489}, {0x0591, 0x05bd}, {0x0610, 0x061a},
     {0x064b, 0x065f}, {0x0670, 0x0670}, {0x06d6, 0x06dc}, {0x0e31, 0x0e31},
     {0x0e34, 0x0e3a}, {0x0e47, 0x0e4e}, {0x1ab0, 0x1aff}, {0x1dc0, 0x1dff},
     {0x20d0, 0x20ff}, {0xfe00, 0xfe0f}, {0xfe20, 0xfe2f}, {0xe0100, 0xe01ef},
 };
 
-// Two columns: East Asian wide and fullwidth, and the emoji that terminals draw wide.
+// Double-width characters: East Asian wide and fullwidth, and the emoji that terminals draw wide.
 static const struct range WIDE[] = {
     {0x1100, 0x115f},   {0x231a, 0x231b},   {0x2329, 0x232a},   {0x23e9, 0x23ec},   {0x25fd, 0x25fe},
     {0x2614, 0x2615},   {0x2648, 0x2653},   {0x26a1, 0x26a1},   {0x26c4, 0x26c5},   {0x2705, 0x2705},
@@ -29,7 +29,7 @@ static const struct range WIDE[] = {
     {0x1f680, 0x1f6ff}, {0x1f900, 0x1f9ff}, {0x1fa70, 0x1faff}, {0x20000, 0x3fffd},
 };
 
-// Invisible or able to reorder what stands around them: a reader would see something else than is there.
+// Characters that are invisible or reorder the text around them, and so could mislead the reader.
 static const struct range DECEPTIVE[] = {
     {0x00ad, 0x00ad}, {0x061c, 0x061c}, {0x115f, 0x1160},   {0x180e, 0x180e},    {0x200b, 0x200f},
     {0x2028, 0x202e}, {0x2060, 0x206f}, {0x3164, 0x3164},   {0xfeff, 0xfeff},    {0xffa0, 0xffa0},
@@ -74,7 +74,7 @@ static void add_escape(struct buffer *out, uint32_t character)
     buffer_add(out, text, (size_t)size);
 }
 
-// Of the printable ASCII with which it begins: nearly all that is ever printed.
+// Returns the length of the leading run of printable ASCII. This is the fast path for almost all text.
 static size_t plain_size(struct bytes text)
 {
     size_t size = 0;
@@ -114,13 +114,13 @@ char *terminal_escape_text(const char *text)
     return (char *)out.data;
 }
 
-// Takes the first character off; returns its columns.
-static size_t take_character(struct bytes *rest)
+// Removes the first character from `rest` and returns its display width.
+static size_t next_width(struct bytes *rest)
 {
     uint32_t character = 0;
     size_t size = terminal_decode(*rest, &character), taken = MAX_OF(size, (size_t)1);
     *rest = bytes_of(rest->data + taken, rest->size - taken);
-    if (size && is_within(character, NARROWEST, COUNT_OF(NARROWEST)))
+    if (size && is_within(character, ZERO_WIDTH, COUNT_OF(ZERO_WIDTH)))
         return 0;
     return size && is_within(character, WIDE, COUNT_OF(WIDE)) ? 2 : 1;
 }
@@ -131,35 +131,35 @@ size_t terminal_width(const char *text)
     size_t width = plain_size(rest);
     rest = bytes_of(rest.data + width, rest.size - width);
     while (rest.size)
-        width += take_character(&rest);
+        width += next_width(&rest);
     return width;
 }
 
 size_t terminal_fitting_size(const char *text, size_t width)
 {
     struct bytes rest = bytes_of_text(text);
-    size_t whole = rest.size, size = 0;
-    for (size_t used = 0; rest.size && (used += take_character(&rest)) <= width;)
-        size = whole - rest.size;
+    size_t total = rest.size, size = 0;
+    for (size_t used = 0; rest.size && (used += next_width(&rest)) <= width;)
+        size = total - rest.size;
     return size;
 }
 
 size_t terminal_columns(FILE *stream)
 {
-    const size_t least = 40; // below it nothing can be made to fit
+    const size_t min_width = 40; // no layout fits into fewer columns
     const char *chosen = getenv("COLUMNS");
     long columns = chosen ? strtol(chosen, NULL, 10) : 0;
     struct winsize size;
     if (columns <= 0 && ioctl(fileno(stream), TIOCGWINSZ, &size) == 0)
         columns = size.ws_col ? size.ws_col : 80;
-    return columns > 0 ? MAX_OF((size_t)columns, least) : SIZE_MAX;
+    return columns > 0 ? MAX_OF((size_t)columns, min_width) : SIZE_MAX;
 }
 
 bool terminal_has_colour(FILE *stream)
 {
-    const char *refused = getenv("NO_COLOR");
+    const char *no_color = getenv("NO_COLOR");
     const char *kind = getenv("TERM");
-    return isatty(fileno(stream)) && !(refused && *refused) && !(kind && strcmp(kind, "dumb") == 0);
+    return isatty(fileno(stream)) && !(no_color && *no_color) && !(kind && strcmp(kind, "dumb") == 0);
 }
 
 const char *terminal_start(enum terminal_colour colour)
@@ -181,7 +181,7 @@ enum terminal_colour terminal_colour_of(enum ledger_status status)
 {
     if (!ledger_status_is(status, LEDGER_IS_UNSUCCESSFUL))
         return status == LEDGER_OK ? TERMINAL_GREEN : TERMINAL_BLUE;
-    // A blocked job may still catch up.
+    // A blocked job is yellow rather than red, because it may still catch up.
     return ledger_status_is(status, LEDGER_IS_PROBLEM) && status != LEDGER_BLOCKED ? TERMINAL_RED
                                                                                    : TERMINAL_YELLOW;
 }

@@ -1,9 +1,9 @@
-// terminal.h - what may reach a person's screen, and how wide it is there.
+// terminal.h - escapes untrusted text for the terminal, measures display widths and provides colours.
 //
-// Names, reasons, notes and output come from other machines and may hold anything. This is the one
-// place that makes them harmless: control characters, escape sequences, bidirectional overrides,
-// invisible characters and invalid UTF-8 come out as visible escapes (\n, \x1b, \u202e). Widths follow
-// Unicode's East Asian Width: wide 2, combining 0, everything else 1, by a small table of ranges.
+// Names, reasons, notes and job output come from other nodes and may contain anything. All of it is sanitized
+// here: control characters, escape sequences, bidirectional overrides, invisible characters and invalid UTF-8
+// become visible escapes (\n, \x1b, \u202e). Widths follow Unicode's East Asian Width, using a small table of
+// ranges: 2 for wide characters, 0 for combining ones and 1 for all others.
 #ifndef NODE_CLI_OUTPUT_TERMINAL_H
 #define NODE_CLI_OUTPUT_TERMINAL_H
 
@@ -24,32 +24,34 @@ enum terminal_colour {
 
 enum terminal_lines {
     TERMINAL_ONE_LINE,   // newline and tab are escaped too
-    TERMINAL_MANY_LINES, // newline and tab pass
+    TERMINAL_MANY_LINES, // newline and tab are left unescaped
 };
 
-// Appends `text`, made harmless.
+// Appends `text` to `out` with unsafe characters escaped.
 void terminal_escape(struct bytes text, enum terminal_lines lines, struct buffer *out);
-// The same, as a fresh string of one line; free() it.
+// Returns an escaped single-line copy of `text`. The caller frees it.
 char *terminal_escape_text(const char *text);
 
-bool terminal_is_deceptive(uint32_t character); // it is not seen, or reorders what stands around it
+// Returns true if the character is invisible or reorders the text around it.
+bool terminal_is_deceptive(uint32_t character);
 
-// Columns of valid or invalid UTF-8 as terminal_escape leaves it.
+// Returns the display width, in terminal columns, of text that terminal_escape() produced.
 size_t terminal_width(const char *text);
 
-// The size in bytes of the longest beginning that takes at most so many columns.
+// Returns the length in bytes of the longest prefix of `text` that fits into `width` columns.
 size_t terminal_fitting_size(const char *text, size_t width);
 
-// Decodes one character. Returns its size in bytes, or 0 when the bytes are no valid UTF-8.
+// Decodes one UTF-8 character. Returns its size in bytes, or 0 if the bytes are not valid UTF-8.
 size_t terminal_decode(struct bytes text, uint32_t *ret_character);
 
-// How wide lines may be: $COLUMNS, else as wide as the terminal. SIZE_MAX for a pipe or a file, which get
-// all.
+// Returns the line width: $COLUMNS, or else the terminal's width. Returns SIZE_MAX (no limit) for a pipe or
+// file.
 size_t terminal_columns(FILE *stream);
 
-// True when `stream` is a terminal and neither NO_COLOR nor TERM=dumb speaks against it.
+// Returns true if `stream` is a terminal and colour is not disabled by NO_COLOR or TERM=dumb.
 bool terminal_has_colour(FILE *stream);
-// The sequence that starts a colour, "" for TERMINAL_PLAIN; terminal_reset() ends it.
+// Returns the escape sequence that starts a colour, or "" for TERMINAL_PLAIN. terminal_reset() returns the
+// one that ends it.
 const char *terminal_start(enum terminal_colour colour);
 const char *terminal_reset(enum terminal_colour colour);
 

@@ -20,9 +20,9 @@ static const struct {
 } KINDS[] = {
     [TIMELINE_WAITED] = {".", "waited", "waited", TERMINAL_YELLOW},
     [TIMELINE_RAN] = {"#", "ran", "ran", TERMINAL_GREEN},
-    [TIMELINE_SHARED] = {"~", "frozen", "frozen at times", TERMINAL_BLUE},
-    [TIMELINE_RUNS] = {">", "running", "still runs", TERMINAL_BOLD},
-    [TIMELINE_FAILED] = {"x", "failed", "ended badly", TERMINAL_RED},
+    [TIMELINE_FROZEN] = {"~", "frozen", "frozen at times", TERMINAL_BLUE},
+    [TIMELINE_RUNNING] = {">", "running", "still running", TERMINAL_BOLD},
+    [TIMELINE_FAILED] = {"x", "failed", "failed", TERMINAL_RED},
 };
 
 void timeline_deinit(struct timeline *timeline)
@@ -32,7 +32,8 @@ void timeline_deinit(struct timeline *timeline)
     *timeline = (struct timeline){0};
 }
 
-// The clock of another node may be ahead of ours: what it has begun is no later than now.
+// Adds a span if it overlaps the time range. Times are clamped to now, because another node's clock may be
+// ahead of ours.
 static void add(struct timeline *timeline, struct timeline_span span)
 {
     span.until_ms = MIN_OF(span.until_ms, timeline->until_ms);
@@ -53,12 +54,12 @@ static void add_wait(struct timeline *timeline, struct timeline_span span, uint6
 void timeline_add_run(struct timeline *timeline, const struct control_run *run)
 {
     const struct ledger_usage *usage = &run->usage;
-    bool is_left_out = run->status == LEDGER_SKIPPED && !usage->waited_ms; // it took nothing of its node
+    bool is_left_out = run->status == LEDGER_SKIPPED && !usage->waited_ms; // skipped without using the node
     if (!run->has_run || run->status == LEDGER_OPEN || is_left_out)
         return;
     struct timeline_span span = {.node = run->node, .job = run->job, .run = run->run};
     span.kind = run->status != LEDGER_OK ? TIMELINE_FAILED
-                : usage->frozen_ms       ? TIMELINE_SHARED
+                : usage->frozen_ms       ? TIMELINE_FROZEN
                                          : TIMELINE_RAN;
     span.from_ms = run->started_ms ? run->started_ms : run->ended_ms;
     span.until_ms = MAX_OF(run->ended_ms, span.from_ms);
@@ -66,15 +67,15 @@ void timeline_add_run(struct timeline *timeline, const struct control_run *run)
     add(timeline, span);
 }
 
-void timeline_add_turn(struct timeline *timeline, const struct control_turn *turn)
+void timeline_add_turn(struct timeline *timeline, const struct control_queue_entry *turn)
 {
-    bool has_begun = turn->state != CONTROL_WAITING;
+    bool has_started = turn->state != CONTROL_WAITING;
     struct timeline_span span = {.node = turn->node, .job = turn->job, .run = turn->run};
-    span.kind = turn->frozen_ms || turn->state == CONTROL_FROZEN ? TIMELINE_SHARED : TIMELINE_RUNS;
-    span.from_ms = has_begun && turn->start_ms ? turn->start_ms : timeline->until_ms;
+    span.kind = turn->frozen_ms || turn->state == CONTROL_FROZEN ? TIMELINE_FROZEN : TIMELINE_RUNNING;
+    span.from_ms = has_started && turn->start_ms ? turn->start_ms : timeline->until_ms;
     span.until_ms = timeline->until_ms;
     add_wait(timeline, span, turn->waited_ms);
-    if (has_begun)
+    if (has_started)
         add(timeline, span);
 }
 
@@ -148,18 +149,18 @@ static size_t column_of(const struct timeline *timeline, const struct layout *la
     return MIN_OF((size_t)(share * (double)layout->bar_width), layout->bar_width - 1);
 }
 
-// The shortest round step that leaves room for the times.
+// Returns the smallest round tick interval that leaves enough space for the time labels.
 static int64_t tick_step_ms(const struct timeline *timeline, const struct layout *layout)
 {
     static const int64_t STEPS_MS[] = {
         1000,      2000,          5000,          10000,          15000,          30000,
         MINUTE_MS, 2 * MINUTE_MS, 5 * MINUTE_MS, 10 * MINUTE_MS, 15 * MINUTE_MS, 30 * MINUTE_MS,
         HOUR_MS,   2 * HOUR_MS,   3 * HOUR_MS,   6 * HOUR_MS,    12 * HOUR_MS};
-    int64_t least_ms = (timeline->until_ms - timeline->from_ms) / (int64_t)layout->bar_width * TICK_WIDTH_MIN;
+    int64_t min_ms = (timeline->until_ms - timeline->from_ms) / (int64_t)layout->bar_width * TICK_WIDTH_MIN;
     for (size_t i = 0; i < COUNT_OF(STEPS_MS); i++)
-        if (STEPS_MS[i] >= least_ms)
+        if (STEPS_MS[i] >= min_ms)
             return STEPS_MS[i];
-    return (least_ms + DAY_MS - 1) / DAY_MS * DAY_MS;
+    return (min_ms + DAY_MS - 1) / DAY_MS * DAY_MS;
 }
 
 static struct print_text describe_tick(const struct zone *zone, int64_t at_ms, int64_t step_ms)
@@ -204,7 +205,7 @@ static void draw_times(const struct timeline *timeline, const struct layout *lay
 static void draw_bar(const struct timeline *timeline, const struct layout *layout,
                      const struct timeline_row *row, struct page *page)
 {
-    uint8_t *cells = base_alloc(layout->bar_width, 1); // the kind and one; 0: nothing
+    uint8_t *cells = base_alloc(layout->bar_width, 1); // per column: timeline_kind + 1, or 0 if empty
     AUTO_FREE char *marks = base_alloc(layout->bar_width + 1, 1);
     for (size_t i = 0; i < row->span_count; i++) {
         const struct timeline_span *span = &timeline->spans[row->span_index + i];

@@ -1,10 +1,10 @@
-// timeline.h - runs over nodes as text: a row for each job on each node, time from left to right.
+// timeline.h - draws runs as a text Gantt chart, with one row per job and node and time from left to right.
 //
 //   NODE  JOB     |02:30:00       |02:30:20       |02:30:40
 //   nas   backup    ###########
 //         report       ........######>>>>
 //
-// History tells how long a run was frozen, not when: such a run is marked as a whole.
+// The history records how long a run was frozen but not when, so the entire run is marked as frozen.
 #ifndef NODE_CLI_OUTPUT_TIMELINE_H
 #define NODE_CLI_OUTPUT_TIMELINE_H
 
@@ -13,8 +13,8 @@
 #include "node/core/calendar/zone.h"
 #include "proto/control.h"
 
-// Where several fall into one column, the later in this list is seen.
-enum timeline_kind { TIMELINE_WAITED, TIMELINE_RAN, TIMELINE_SHARED, TIMELINE_RUNS, TIMELINE_FAILED };
+// If several spans fall into one column, the kind that comes later in this list is drawn.
+enum timeline_kind { TIMELINE_WAITED, TIMELINE_RAN, TIMELINE_FROZEN, TIMELINE_RUNNING, TIMELINE_FAILED };
 
 struct timeline_span {
     const char *node, *job;
@@ -25,27 +25,30 @@ struct timeline_span {
 
 struct timeline_row {
     size_t span_index, span_count;
-    int64_t ran_ms; // when it last did; 0: it only waited
+    int64_t ran_ms; // when the job last ran, or 0 if it only waited
 };
 
 struct timeline {
-    int64_t from_ms, until_ms;   // set these in a zeroed one; until is now, and later than from
-    struct timeline_span *spans; // owned; their texts are borrowed from what was added
+    int64_t from_ms, until_ms;   // the time range, set by the caller on a zeroed struct; `until_ms` is now
+    struct timeline_span *spans; // owned; the strings are borrowed from the added runs
     size_t span_count, span_capacity;
-    struct timeline_row *rows; // owned; after timeline_finish
+    struct timeline_row *rows; // owned; filled by timeline_finish()
     size_t row_count, row_capacity;
 };
 
-enum { TIMELINE_FRAME_HEIGHT = 2 }; // lines beside the rows: the times, and what the marks mean
+enum { TIMELINE_FRAME_HEIGHT = 2 }; // number of lines for the time axis and the legend
 
 void timeline_deinit(struct timeline *timeline);
 
-void timeline_add_run(struct timeline *timeline, const struct control_run *run);    // if it has ended
-void timeline_add_turn(struct timeline *timeline, const struct control_turn *turn); // one that has not
+// Adds a run from the history. Ignores runs that have not ended.
+void timeline_add_run(struct timeline *timeline, const struct control_run *run);
+// Adds a queue entry: a run that is waiting or in progress.
+void timeline_add_turn(struct timeline *timeline, const struct control_queue_entry *turn);
 void timeline_finish(struct timeline *timeline);
 
-// Of more rows than `row_count` those that ran last are drawn.
+// Draws the chart onto `page`. If there are more than `row_count` rows, the most recently active ones are
+// shown.
 void timeline_draw(struct timeline *timeline, const struct zone *zone, size_t row_count, struct page *page);
-json_t *timeline_document(const struct timeline *timeline); // the spans
+json_t *timeline_document(const struct timeline *timeline); // Returns the spans as a JSON array.
 
 #endif

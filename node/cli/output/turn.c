@@ -4,20 +4,21 @@
 
 #include "proto/name.h"
 
-const char *turn_state(const struct control_turn *turn)
+const char *turn_state(const struct control_queue_entry *turn)
 {
     return turn->state == CONTROL_RUNNING ? "running" : turn->state == CONTROL_FROZEN ? "frozen" : "waiting";
 }
 
-enum terminal_colour turn_colour(const struct control_turn *turn)
+enum terminal_colour turn_colour(const struct control_queue_entry *turn)
 {
     return turn->state == CONTROL_RUNNING  ? TERMINAL_GREEN
            : turn->state == CONTROL_FROZEN ? TERMINAL_BLUE
                                            : TERMINAL_YELLOW;
 }
 
-// A prediction that time has overtaken is about to come true; it did not happen some seconds ago.
-static struct print_text describe_ahead(const struct control_turn *turn, int64_t at_ms, int64_t now_ms)
+// Formats a predicted time. A prediction that has already passed is shown as "any moment", because the event
+// has not happened yet.
+static struct print_text describe_ahead(const struct control_queue_entry *turn, int64_t at_ms, int64_t now_ms)
 {
     if (at_ms < now_ms + 1000)
         return print_format("any moment");
@@ -25,20 +26,20 @@ static struct print_text describe_ahead(const struct control_turn *turn, int64_t
                         print_duration((at_ms - now_ms + 500) / 1000 * 1000).text);
 }
 
-static struct print_text describe_future(const struct control_turn *turn, int64_t now_ms)
+static struct print_text describe_future(const struct control_queue_entry *turn, int64_t now_ms)
 {
     bool is_waiting = turn->state == CONTROL_WAITING;
     struct print_text start = describe_ahead(turn, turn->start_ms, now_ms);
     struct print_text end = describe_ahead(turn, turn->end_ms, now_ms);
     if (is_waiting && !turn->start_ms)
-        return print_format("; its start is too far ahead to tell");
+        return print_format("; its start is too far ahead to predict");
     if (is_waiting)
         return print_format("; to start %s%s%s", start.text, turn->end_ms ? ", end " : "",
                             turn->end_ms ? end.text : "");
     return turn->end_ms ? print_format("; to end %s", end.text) : (struct print_text){""};
 }
 
-static struct turn_sentence describe_group(const struct control_turn *turn)
+static struct turn_sentence describe_group(const struct control_queue_entry *turn)
 {
     struct turn_sentence sentence;
     struct print_text why = {""};
@@ -52,7 +53,7 @@ static struct turn_sentence describe_group(const struct control_turn *turn)
     return sentence;
 }
 
-struct turn_sentence turn_sentence(const struct control_turn *turn, int64_t now_ms)
+struct turn_sentence turn_sentence(const struct control_queue_entry *turn, int64_t now_ms)
 {
     if (turn->group[0])
         return describe_group(turn);
@@ -75,7 +76,7 @@ struct print_text turn_span(uint64_t span_ms)
     return span_ms ? print_duration((int64_t)span_ms) : print_format("-");
 }
 
-struct print_text turn_length(const struct control_turn *turn)
+struct print_text turn_length(const struct control_queue_entry *turn)
 {
     struct print_text length = print_duration((int64_t)turn->length_ms);
     if (turn->length_from == CONTROL_LENGTH_STATED)
@@ -85,7 +86,8 @@ struct print_text turn_length(const struct control_turn *turn)
     return print_format("unknown");
 }
 
-static struct print_text describe_predicted(const struct control_turn *turn, int64_t at_ms, int64_t now_ms)
+static struct print_text describe_predicted(const struct control_queue_entry *turn, int64_t at_ms,
+                                            int64_t now_ms)
 {
     if (!at_ms)
         return print_format("-");
@@ -93,19 +95,19 @@ static struct print_text describe_predicted(const struct control_turn *turn, int
                         print_relative(MAX_OF(at_ms, now_ms), now_ms).text);
 }
 
-struct print_text turn_start(const struct control_turn *turn, int64_t now_ms)
+struct print_text turn_start(const struct control_queue_entry *turn, int64_t now_ms)
 {
     if (turn->state != CONTROL_WAITING && turn->start_ms)
         return print_relative(MIN_OF(turn->start_ms, now_ms), now_ms);
     return describe_predicted(turn, turn->start_ms, now_ms);
 }
 
-struct print_text turn_end(const struct control_turn *turn, int64_t now_ms)
+struct print_text turn_end(const struct control_queue_entry *turn, int64_t now_ms)
 {
     return describe_predicted(turn, turn->end_ms, now_ms);
 }
 
-struct print_text turn_behind(const struct control_turn *turn)
+struct print_text turn_behind(const struct control_queue_entry *turn)
 {
     if (turn->group[0])
         return print_format("group %s", turn->group);
@@ -114,14 +116,14 @@ struct print_text turn_behind(const struct control_turn *turn)
     return print_format("%s (%u)", name_short_job(turn->behind), turn->behind_priority);
 }
 
-static void print_share(const struct resources_item *whole, uint64_t amount, struct buffer *out)
+static void print_share(const struct resources_item *total, uint64_t amount, struct buffer *out)
 {
     char used[RESOURCES_TEXT_ROOM], all[RESOURCES_TEXT_ROOM];
-    struct resources_item part = *whole;
+    struct resources_item part = *total;
     part.amount = amount;
     resources_print(&part, true, used);
-    resources_print(whole, true, all);
-    buffer_add_format(out, "%s %s/%s", whole->name, used, all);
+    resources_print(total, true, all);
+    buffer_add_format(out, "%s %s/%s", total->name, used, all);
 }
 
 void turn_print_used(const struct control_queue *queue, struct buffer *out)

@@ -45,7 +45,8 @@ static int64_t today(const struct typed_time_context *context)
     return calendar_floor_divide(unix_s + zone_offset_at(context->zone, unix_s).utc_offset_s, CALENDAR_DAY_S);
 }
 
-// The nearest day from today on, in steps of `stride` days, on which the time lies in the wanted direction.
+// Returns the time of day `second` on `day`. If that lies on the wrong side of now, moves it by `stride` days
+// in the requested direction.
 static struct typed_time nearest(const struct typed_time_context *context, int64_t day, int64_t stride,
                                  int64_t second)
 {
@@ -58,7 +59,8 @@ static struct typed_time nearest(const struct typed_time_context *context, int64
     return found;
 }
 
-// "02:30", "sun 02:30", "today 02:30", "yesterday 02:30", "tomorrow 02:30"; "tomorrow" is its midnight.
+// Parses "02:30", "sun 02:30", "today 02:30", "yesterday 02:30" or "tomorrow 02:30". "tomorrow" alone means
+// midnight at the start of that day.
 static bool parse_day(const char *text, const struct typed_time_context *context, struct typed_time *ret)
 {
     int64_t second, day = today(context);
@@ -92,7 +94,7 @@ static bool parse_day(const char *text, const struct typed_time_context *context
     return false;
 }
 
-// The letters for a unit of `size` letters as people say it; NULL: it is none.
+// Returns the abbreviation of a unit name of `size` letters ("m" for "minutes"), or NULL if it is unknown.
 static const char *find_unit(const char *word, size_t size)
 {
     static const char *const UNITS[][6] = {{"s", "sec", "secs", "second", "seconds"},
@@ -108,7 +110,8 @@ static const char *find_unit(const char *word, size_t size)
     return NULL;
 }
 
-// "1 hour 30 min" as "1h30m", which is never longer. False: it is not numbers and units in turn.
+// Rewrites "1 hour 30 min" as "1h30m", which is never longer than the input. Returns false unless the text
+// alternates numbers and units.
 static bool shorten(const char *text, char out[LIMIT_TIME_TEXT_SIZE_MAX + 1])
 {
     while (*text) {
@@ -128,11 +131,11 @@ static bool shorten(const char *text, char out[LIMIT_TIME_TEXT_SIZE_MAX + 1])
 bool typed_time_parse_duration(const char *text, uint64_t *ret_ms, struct trigger_error *ret_error)
 {
     char brief[LIMIT_TIME_TEXT_SIZE_MAX + 1] = "";
-    bool is_said = strlen(text) <= LIMIT_TIME_TEXT_SIZE_MAX && shorten(text, brief);
-    return duration_parse(is_said ? brief : text, ret_ms, ret_error);
+    bool is_shortened = strlen(text) <= LIMIT_TIME_TEXT_SIZE_MAX && shorten(text, brief);
+    return duration_parse(is_shortened ? brief : text, ret_ms, ret_error);
 }
 
-// "in 5m", "5m ago" and, where there is only one direction that makes sense, "5m".
+// Parses a relative time: "in 5m", "5m ago", or a bare "5m", which uses the context's direction.
 static bool parse_distance(const char *text, const struct typed_time_context *context, struct typed_time *ret)
 {
     char part[LIMIT_TIME_TEXT_SIZE_MAX + 1];
@@ -169,16 +172,16 @@ bool typed_time_parse(const char *text, const struct typed_time_context *context
     if (parse_day(text, context, ret) || parse_distance(text, context, ret))
         return true;
     if (isdigit((unsigned char)text[0])) {
-        char whole[LIMIT_TIME_TEXT_SIZE_MAX + 1];
+        char full[LIMIT_TIME_TEXT_SIZE_MAX + 1];
         bool is_date = strlen(text) == strlen("2027-03-28");
-        snprintf(whole, sizeof whole, "%sT00:00", text);
-        if (!instant_parse(is_date ? whole : text, context->zone, &instant, ret_error))
+        snprintf(full, sizeof full, "%sT00:00", text);
+        if (!instant_parse(is_date ? full : text, context->zone, &instant, ret_error))
             return false;
         *ret = (struct typed_time){instant.ms, instant.kind, instant.local_s};
         return true;
     }
     return trigger_error_set(ret_error, 1,
-                             "write a time like 2027-03-28T01:30, \"sun 02:30\", \"in 5m\" or \"5m ago\"");
+                             "expected a time like 2027-03-28T01:30, \"sun 02:30\", \"in 5m\" or \"5m ago\"");
 }
 
 void typed_time_note(const struct typed_time *time, const struct zone *zone,
@@ -190,5 +193,5 @@ void typed_time_note(const struct typed_time *time, const struct zone *zone,
         note = dst_note_of_local(zone, time->local_s);
     dst_note_print(&note, text);
     snprintf(ret_text, TYPED_TIME_NOTE_ROOM, "%s%s", text,
-             time->kind == ZONE_GAP ? "; right after the jump is meant" : "");
+             time->kind == ZONE_GAP ? "; using the time right after the jump" : "");
 }

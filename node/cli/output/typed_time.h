@@ -1,9 +1,9 @@
-// typed_time.h - a point in time as somebody types it.
+// typed_time.h - parses the times and durations that users type on the command line.
 //
-// "2027-03-28T01:30" and the other forms of instant.h, "2027-03-28" alone (midnight); "now"; "02:30",
-// "sun 02:30", "yesterday 02:30", "tomorrow 2:30", "tomorrow" alone (its midnight); "5m ago", "in 5m", "5m".
-// Without a date the nearest such time in the wanted direction is meant. Local times are of the zone given;
-// one that its clock jumps over means right after the jump.
+// Accepted times: "2027-03-28T01:30" and the other forms of instant.h; "2027-03-28" (midnight); "now";
+// "02:30", "sun 02:30", "yesterday 02:30", "tomorrow 2:30"; "tomorrow" (midnight); "5m ago", "in 5m" and
+// "5m". A time without a date means the nearest match in the requested direction. Local times are in the
+// given zone. A time that a daylight saving change skips means the instant right after the change.
 #ifndef NODE_CLI_OUTPUT_TYPED_TIME_H
 #define NODE_CLI_OUTPUT_TYPED_TIME_H
 
@@ -16,8 +16,8 @@ enum {
 };
 
 enum typed_time_direction {
-    TYPED_TIME_PAST,   // "02:30" is the last one
-    TYPED_TIME_FUTURE, // "02:30" is the next one
+    TYPED_TIME_PAST,   // "02:30" means the most recent 02:30
+    TYPED_TIME_FUTURE, // "02:30" means the next 02:30
 };
 
 struct typed_time_context {
@@ -28,21 +28,23 @@ struct typed_time_context {
 
 struct typed_time {
     int64_t ms;
-    enum zone_local_kind kind; // ZONE_GAP, ZONE_OVERLAP: the person should be told what was made of it
-    int64_t local_s;           // then: what was typed, on the wall
+    enum zone_local_kind kind; // for ZONE_GAP or ZONE_OVERLAP, show the user typed_time_note()
+    int64_t local_s;           // the local time as typed, for ZONE_GAP and ZONE_OVERLAP
 };
 
 bool typed_time_parse(const char *text, const struct typed_time_context *context, struct typed_time *ret,
                       struct trigger_error *ret_error) WARN_UNUSED;
 
-// "2:30", "02:30" or "02:30:15", as the second of the day.
+// Parses "2:30", "02:30" or "02:30:15" into seconds since midnight.
 bool typed_time_parse_clock(const char *text, int64_t *ret_second) WARN_UNUSED;
-// What node/core/calendar/duration.h reads, and "5min", "5 minutes", "1 hour 30 min".
+// Parses a duration in the format of node/core/calendar/duration.h, or in words like "5min", "5 minutes" or
+// "1 hour 30 min".
 bool typed_time_parse_duration(const char *text, uint64_t *ret_ms,
                                struct trigger_error *ret_error) WARN_UNUSED;
 
-// What was made of a time that the clock of the zone never shows, or shows twice; else "".
-// "02:30 does not exist (the clock jumps 02:00 -> 03:00); right after the jump is meant"
+// Explains how a local time that a daylight saving change skips or repeats was interpreted. Writes "" for any
+// other time. Example: "02:30 does not exist (the clock jumps 02:00 -> 03:00); using the time right after the
+// jump".
 void typed_time_note(const struct typed_time *time, const struct zone *zone,
                      char ret_text[TYPED_TIME_NOTE_ROOM]);
 

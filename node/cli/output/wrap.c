@@ -5,19 +5,20 @@
 
 #include "node/cli/output/terminal.h"
 
-// The size of what goes on this line: up to its last blank, outside of backticks if it can be.
-static size_t line_size(const char *text, size_t room, bool *is_quoted)
+// Returns how many bytes of `text` go on this line. Breaks at the last space that fits, preferably one
+// outside backticks.
+static size_t line_size(const char *text, size_t space, bool *is_quoted)
 {
-    size_t most = terminal_fitting_size(text, room), any = 0, outside = 0;
+    size_t max = terminal_fitting_size(text, space), any = 0, outside = 0;
     bool is_inside = *is_quoted;
-    if (!text[most])
-        return most;
-    for (size_t i = 0; i <= most; i++) {
+    if (!text[max])
+        return max;
+    for (size_t i = 0; i <= max; i++) {
         is_inside ^= text[i] == '`';
         any = text[i] == ' ' ? i : any;
         outside = text[i] == ' ' && !is_inside ? i : outside;
     }
-    size_t size = outside ? outside : any ? any : most;
+    size_t size = outside ? outside : any ? any : max;
     for (size_t i = 0; i < size; i++)
         *is_quoted ^= text[i] == '`';
     return size;
@@ -25,11 +26,11 @@ static size_t line_size(const char *text, size_t room, bool *is_quoted)
 
 void wrap_print(const char *text, struct wrap wrap, FILE *out)
 {
-    const size_t room_min = 8; // so that each line takes something
-    AUTO_FREE char *harmless = terminal_escape_text(text);
+    const size_t space_min = 8; // ensures that every line makes progress
+    AUTO_FREE char *escaped = terminal_escape_text(text);
     bool is_quoted = false;
-    for (const char *rest = harmless; *rest; wrap.column = wrap.indent) {
-        size_t size = line_size(rest, MAX_OF(wrap.width, wrap.column + room_min) - wrap.column, &is_quoted);
+    for (const char *rest = escaped; *rest; wrap.column = wrap.indent) {
+        size_t size = line_size(rest, MAX_OF(wrap.width, wrap.column + space_min) - wrap.column, &is_quoted);
         fwrite(rest, 1, size, out);
         rest += size + strspn(rest + size, " ");
         if (*rest)

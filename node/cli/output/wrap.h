@@ -1,6 +1,6 @@
-// wrap.h - sentences broken into lines between their words.
+// wrap.h - word wrapping for terminal output.
 //
-// What stands between backticks is there to be copied, and stays in one piece where a line has room for it.
+// Text in backticks is meant to be copied, so it stays on one line whenever it fits.
 #ifndef NODE_CLI_OUTPUT_WRAP_H
 #define NODE_CLI_OUTPUT_WRAP_H
 
@@ -8,19 +8,20 @@
 
 #include "proto/base.h"
 
-struct wrap {      // in columns
-    size_t column; // where the text begins
-    size_t indent; // where further lines do
-    size_t width;  // SIZE_MAX: it stays one line
+struct wrap {      // all values are in terminal columns
+    size_t column; // column at which the text starts
+    size_t indent; // column at which continuation lines start
+    size_t width;  // line width, or SIZE_MAX to disable wrapping
 };
 
-// The text is made harmless (terminal.h). Its last line is not ended.
+// Escapes the text (terminal.h) and prints it wrapped, without a final newline.
 void wrap_print(const char *text, struct wrap wrap, FILE *out);
-// One whole line for stdout, as wide as that may be, with `head` before it.
+// Prints `head` and then `text` to stdout, wrapped to the terminal's width and followed by a newline.
 void wrap_line(const char *head, const char *text, size_t indent);
-// printf of one such line.
+// Formats a line like printf() and prints it to stdout, wrapped.
 void wrap_format(const char *format, ...) PRINTF_LIKE(1, 2);
-// The same behind a title, below which nothing stands: "owner     ".
+// Like wrap_format(), after a title such as "owner     ". Continuation lines are indented by the title's
+// width.
 void wrap_field(const char *title, const char *format, ...) PRINTF_LIKE(2, 3);
 
 #endif

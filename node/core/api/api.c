@@ -17,12 +17,12 @@
 #include <stdlib.h>
 #include <string.h>
 
-typedef void api_go_on(struct api *api, struct answer *answer);
+typedef void api_continue(struct api *api, struct answer *answer);
 
-// What a client may ask for. Where a query follows, `finish` is called when all have said what they know.
+// Handlers by request kind. If `start` sends a query, `finish` is called once all nodes have replied.
 static const struct {
     void (*start)(struct api *api, uint64_t client, const struct control_request *request);
-    api_go_on *finish;
+    api_continue *finish;
 } KINDS[] = {
     [CONTROL_STATUS] = {api_status, api_status_done},
     [CONTROL_MEMBERS] = {api_members, NULL},
@@ -53,17 +53,20 @@ static const struct {
 void api_request(struct api *api, uint64_t client, const struct control_request *request)
 {
     if (!api->self->is_loaded) {
-        answer_last(api->answers, client, 1, "this node is still reading its disk; try again in a moment");
+        answer_last(api->answers, client, 1,
+                    "this node is still loading its database; try again in a moment");
         return;
     }
     if ((size_t)request->kind < COUNT_OF(KINDS) && KINDS[request->kind].start)
         KINDS[request->kind].start(api, client, request);
     else
-        answer_last(api->answers, client, 1, "this version does not know that request; update the agent");
+        answer_last(api->answers, client, 1,
+                    "this agent version does not support the request; update the agent");
 }
 
-// A record that another node sent holds items of other jobs and due times as well.
-static bool wants(const struct answer *answer, const struct event_row *row)
+// Returns true if the row matches the request. Record batches from peers also contain other jobs and due
+// times.
+static bool matches_request(const struct answer *answer, const struct event_row *row)
 {
     const struct ledger_occurrence *occurrence = row_occurrence(row);
     if (row->kind == EVENT_ROW_SEGMENT)
@@ -84,8 +87,8 @@ void api_row(struct api *api, uint64_t query, const struct event_row *row, const
         api_backup_row(api, answer, row);
         return;
     }
-    // One record may tell of what was and, written under a false clock, of what never was.
-    if (!answer || !wants(answer, row) || learn_is_false(api->intake, row))
+    // A batch can mix valid rows with rows written during a clock jump, so each row is checked.
+    if (!answer || !matches_request(answer, row) || learn_is_from_future(api->intake, row))
         return;
     if (answer->stage == ANSWER_SEGMENTS)
         answer_logs_row(answer, row);
@@ -99,29 +102,30 @@ void api_row(struct api *api, uint64_t query, const struct event_row *row, const
         history_row(&answer->gather, row, source);
 }
 
-// Of a job that each node sees to, what went wrong anywhere counts.
+// Caches a peer's report of a job's latest result. For a per-node job, a failure on any node takes
+// precedence.
 void api_latest(struct api *api, uint64_t query, const struct message_latest *latest)
 {
     const struct answer *answer = answer_find(api->answers, query);
     struct job *job = answer ? jobs_find(api->jobs, latest->job) : NULL;
     if (!job)
         return;
-    const struct jobs_last told = {latest->due_ms, latest->status};
-    bool is_first = job->reported.received_ms + ASK_PATIENCE_MS < answer->deadline_ms;
+    const struct jobs_last reported = {latest->due_ms, latest->status};
+    bool is_first = job->reported.received_ms + ASK_TIMEOUT_MS < answer->deadline_ms;
     if (is_first ||
-        (job->spec.is_per_node ? jobs_went_wrong(&told) : told.due_ms >= job->reported.last.due_ms))
-        job->reported.last = told;
-    if (is_first || !job->spec.is_per_node || latest->trouble[0]) {
-        free(job->reported.trouble);
-        job->reported.trouble = latest->trouble[0] ? base_copy_text(latest->trouble) : NULL;
+        (job->spec.is_per_node ? jobs_is_failure(&reported) : reported.due_ms >= job->reported.last.due_ms))
+        job->reported.last = reported;
+    if (is_first || !job->spec.is_per_node || latest->problem[0]) {
+        free(job->reported.warning);
+        job->reported.warning = latest->problem[0] ? base_copy_text(latest->problem) : NULL;
     }
     job->reported.received_ms = api->self->now_ms;
 }
 
-static void all_said(struct api *api, struct answer *answer)
+static void finish_query(struct api *api, struct answer *answer)
 {
     answer->query = 0;
-    if (api->intake->past.client && answer->client == api->intake->past.client)
+    if (api->intake->retired.client && answer->client == api->intake->retired.client)
         past_answered(api->intake, answer);
     else
         KINDS[answer->kind].finish(api, answer);
@@ -130,21 +134,21 @@ static void all_said(struct api *api, struct answer *answer)
 void api_ask_latest(struct api *api, struct answer *answer)
 {
     answer->query = query_id_new(api->self, QUERY_API);
-    answer->deadline_ms = api->self->now_ms + ASK_PATIENCE_MS;
+    answer->deadline_ms = api->self->now_ms + ASK_TIMEOUT_MS;
     answer->waiting = ask_latest(api->intake, answer);
     if (!answer->waiting)
-        all_said(api, answer);
+        finish_query(api, answer);
 }
 
-void api_peer_done(struct api *api, uint64_t query, const char *in_vain)
+void api_peer_done(struct api *api, uint64_t query, const char *silent_node)
 {
     struct answer *answer = answer_find(api->answers, query);
     if (!answer)
         return;
-    if (in_vain)
-        answer_unreachable(answer, in_vain);
+    if (silent_node)
+        answer_unreachable(answer, silent_node);
     if (--answer->waiting == 0)
-        all_said(api, answer);
+        finish_query(api, answer);
 }
 
 void api_rows_done(struct api *api, uint64_t query, bool failed)
@@ -154,18 +158,18 @@ void api_rows_done(struct api *api, uint64_t query, bool failed)
 
 void api_tick(struct api *api)
 {
-    static api_go_on *const MORE[ANSWER_STAGE_COUNT] = {
-        [ANSWER_WAITING] = api_look_again,   [ANSWER_POLLING] = api_logs_more,
-        [ANSWER_DRAINING] = api_drain_more,  [ANSWER_REJOINING] = api_rejoin_more,
-        [ANSWER_MEETING] = api_leave_met,    [ANSWER_HANDING_OVER] = api_leave_handed_over,
-        [ANSWER_LEAVING] = api_leave_more,   [ANSWER_LISTING] = api_list_more,
-        [ANSWER_PAGING] = api_window_more,   [ANSWER_METERING] = api_metrics_more,
-        [ANSWER_METERED] = api_metrics_list,
+    static api_continue *const MORE[ANSWER_STAGE_COUNT] = {
+        [ANSWER_WAITING] = api_wait_poll,         [ANSWER_POLLING] = api_logs_more,
+        [ANSWER_DRAINING] = api_drain_more,       [ANSWER_REJOINING] = api_rejoin_more,
+        [ANSWER_FINDING_PEER] = api_leave_met,    [ANSWER_HANDING_OVER] = api_leave_handed_over,
+        [ANSWER_LEAVING] = api_leave_more,        [ANSWER_LISTING] = api_list_more,
+        [ANSWER_PAGING] = api_window_more,        [ANSWER_METRICS_QUERY] = api_metrics_more,
+        [ANSWER_METRICS_SEND] = api_metrics_list,
     };
     for (size_t i = api->answers->count; i-- > 0;) {
         struct answer *answer = api->answers->items[i];
         if (!answer->poll_ms || api->self->now_ms < answer->poll_ms ||
-            (answer->query && answer->stage != ANSWER_METERING))
+            (answer->query && answer->stage != ANSWER_METRICS_QUERY))
             continue;
         answer->poll_ms = 0;
         if (MORE[answer->stage])
@@ -182,15 +186,14 @@ void api_settled(struct api *api)
     }
 }
 
-// What people gave is in force, and on its way to the others.
-void api_broken(struct api *api)
+// Fails the answers that wait for a write. Their records are already in effect and may have reached peers.
+void api_disk_failed(struct api *api)
 {
     for (size_t i = api->answers->count; i-- > 0;) {
         struct answer *answer = api->answers->items[i];
         if (answer->stage == ANSWER_STORING && answer->ticket > api->self->settled_ticket)
-            answer_close(
-                api->answers, answer, 5,
-                "this node's disk broke as that was written, and others may have it already: look at another "
-                "node before you say it again there");
+            answer_close(api->answers, answer, 5,
+                         "this node's disk failed during the write, but other nodes may already have the "
+                         "change; check on another node before you repeat it");
     }
 }

@@ -1,4 +1,4 @@
-// api_backup.c - signed records as they are, for a person who wants to keep them elsewhere.
+// api_backup.c - exports signed records verbatim for `katydid backup`.
 #include "node/core/api/api.h"
 
 #include "crdt/table.h"
@@ -10,7 +10,7 @@
 #include "node/core/intake/ask.h"
 #include "node/core/self/self.h"
 
-// No orders: they would be carried out again.
+// Sends all live records of the job table except run requests, which would run again after a restore.
 static void reply_table(struct api *api, uint64_t client)
 {
     for (struct table_job *job = NULL; (job = table_next_job(&api->self->table, job));)
@@ -29,7 +29,7 @@ void api_backup(struct api *api, uint64_t client, const struct control_request *
     if (!request->job[0]) {
         reply_table(api, client);
     } else if (request->run[0] && !hex_decode(request->run, query.run.b, sizeof query.run.b)) {
-        answer_last(api->answers, client, 1, "that is no id of a run");
+        answer_last(api->answers, client, 1, "invalid run id");
     } else {
         struct answer *answer = answer_new(api->answers, client, request);
         query.job = request->run[0] ? "" : answer->job;
@@ -37,7 +37,8 @@ void api_backup(struct api *api, uint64_t client, const struct control_request *
     }
 }
 
-// Rows of one record come one after the other.
+// Sends each record once. Rows of the same record arrive consecutively, so comparing with the previous hash
+// is enough.
 void api_backup_row(struct api *api, struct answer *answer, const struct event_row *row)
 {
     if (row->kind == EVENT_ROW_STORY || hash_equal(&answer->cause, &row->record))

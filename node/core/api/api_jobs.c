@@ -18,12 +18,12 @@
 #include <string.h>
 
 enum {
-    ANSWER_LIST_MAX = 64,      // conflicts or pauses shown of one job
-    ANSWER_BLACKOUT_MAX = 100, // blackouts that are looked past
+    ANSWER_LIST_MAX = 64,      // maximum conflicts or pauses listed per job
+    ANSWER_BLACKOUT_MAX = 100, // maximum blackouts skipped when searching for a due time
 };
 
-// The next due time that no blackout holds.
-static bool next_of_slot(const struct trigger_state *slot, int64_t after_ms, int64_t *ret_due_ms)
+// Finds the trigger's next due time outside any blackout. Returns false if there is none.
+static bool next_trigger_due(const struct trigger_state *slot, int64_t after_ms, int64_t *ret_due_ms)
 {
     for (int i = 0; slot->compiled && i < ANSWER_BLACKOUT_MAX; i++) {
         if (!due_next(slot->compiled, after_ms, ret_due_ms))
@@ -36,7 +36,8 @@ static bool next_of_slot(const struct trigger_state *slot, int64_t after_ms, int
     return false;
 }
 
-// Of a period that counts from the end of a run only the next is known: that too may be overdue.
+// Returns the job's earliest due time after `after_ms`, or 0. A fixed-delay trigger has only one known due
+// time, which `is_first` accepts even if overdue.
 static int64_t due_after_ms(const struct api *api, const struct job *job, int64_t after_ms, bool is_first)
 {
     int64_t next_ms = 0;
@@ -45,7 +46,7 @@ static int64_t due_after_ms(const struct api *api, const struct job *job, int64_
         int64_t due_ms;
         bool has_one = fixed_delay_is(slot) ? fixed_delay_due_ms(api->jobs, job, slot, &due_ms) &&
                                                   (is_first || due_ms > after_ms)
-                                            : next_of_slot(slot, after_ms, &due_ms);
+                                            : next_trigger_due(slot, after_ms, &due_ms);
         if (has_one && (!next_ms || due_ms < next_ms))
             next_ms = due_ms;
     }
@@ -57,30 +58,32 @@ int64_t api_job_next_ms(const struct api *api, const struct job *job)
     return due_after_ms(api, job, api->self->wall_ms, true);
 }
 
-// The names of the keepers; returns that of the owner, "" where there is none.
+// Fills in the names of the replicas. Returns the owner's name, or "" if no node is eligible.
 static const char *name_rank(struct api *api, const struct owner_rank *rank,
                              const char *keepers[OWNER_KEEPER_COUNT])
 {
     for (size_t i = 0; i < rank->count; i++)
         keepers[i] = fleet_node_name(api->fleet, &rank->nodes[i]);
-    return rank->count && !rank->nobody_eligible ? keepers[0] : "";
+    return rank->count && !rank->none_eligible ? keepers[0] : "";
 }
 
-// As whoever sees to it says: this node, or those that were asked just now.
-static struct jobs_last last_of(const struct job *job)
+// Returns the job's latest result, from local state if this node is the owner and otherwise from the owner's
+// reply.
+static struct jobs_last latest_result(const struct job *job)
 {
-    bool is_told = job->reported.last.due_ms && job->tenure.role != TENURE_OWNER;
-    bool is_worse = job->spec.is_per_node && jobs_went_wrong(&job->reported.last) &&
-                    !jobs_went_wrong(&job->outcomes.last);
-    return is_told || is_worse ? job->reported.last : job->outcomes.last;
+    bool is_reported = job->reported.last.due_ms && job->tenure.role != TENURE_OWNER;
+    bool is_worse = job->spec.is_per_node && jobs_is_failure(&job->reported.last) &&
+                    !jobs_is_failure(&job->outcomes.last);
+    return is_reported || is_worse ? job->reported.last : job->outcomes.last;
 }
 
-struct signed_records { // of a job, beside its definition
+struct signed_records { // a job's signed records other than its definition
     struct bytes conflicts[ANSWER_LIST_MAX], pauses[ANSWER_LIST_MAX];
 };
 
-// What operators signed of a job: its definition, and where there is room for them, conflicts and pauses.
-static struct control_reply signed_of(const struct job *job, struct signed_records *room)
+// Builds a reply with the job's signed definition. Conflicts and pauses are included if `storage` is not
+// NULL.
+static struct control_reply build_signed_reply(const struct job *job, struct signed_records *storage)
 {
     struct control_reply reply = {.kind = CONTROL_REPLY_JOB};
     struct control_job *out = &reply.is.job;
@@ -89,77 +92,80 @@ static struct control_reply signed_of(const struct job *job, struct signed_recor
                                 .version = job->row->active->version,
                                 .paused = job->spec.is_paused,
                                 .definition = table_record_bytes(job->row->active),
-                                .conflicts = room ? room->conflicts : NULL,
-                                .pauses = room ? room->pauses : NULL};
-    for (const struct table_record *record = NULL; room && out->conflict_count < ANSWER_LIST_MAX &&
+                                .conflicts = storage ? storage->conflicts : NULL,
+                                .pauses = storage ? storage->pauses : NULL};
+    for (const struct table_record *record = NULL; storage && out->conflict_count < ANSWER_LIST_MAX &&
                                                    (record = table_job_next_conflict(job->row, record));)
-        room->conflicts[out->conflict_count++] = table_record_bytes(record);
+        storage->conflicts[out->conflict_count++] = table_record_bytes(record);
     for (const struct table_record *record = NULL;
-         room && out->pause_count < ANSWER_LIST_MAX && (record = table_job_next_pause(job->row, record));)
-        room->pauses[out->pause_count++] = table_record_bytes(record);
+         storage && out->pause_count < ANSWER_LIST_MAX && (record = table_job_next_pause(job->row, record));)
+        storage->pauses[out->pause_count++] = table_record_bytes(record);
     for (const struct table_record *record = NULL; (record = table_job_next_conflict(job->row, record));)
         out->conflict_total++;
     return reply;
 }
 
-// As its owner knows it, who was asked just now. NULL: none.
-static const char *trouble_at_owner(const struct api *api, const struct job *job)
+// Returns the job's problem as recently reported by its owner, or else as known locally; NULL if there is
+// none.
+static const char *owner_problem(const struct api *api, const struct job *job)
 {
     bool is_fresh =
-        job->reported.received_ms + ASK_PATIENCE_MS >= api->self->now_ms && job->tenure.role != TENURE_OWNER;
-    return is_fresh ? job->reported.trouble : jobs_trouble(job);
+        job->reported.received_ms + ASK_TIMEOUT_MS >= api->self->now_ms && job->tenure.role != TENURE_OWNER;
+    return is_fresh ? job->reported.warning : jobs_warning(job);
 }
 
 struct api_job_state api_job_state(const struct api *api, const struct job *job)
 {
-    // Only its owner knows that it has paused itself, or is too old for it.
-    const char *told = trouble_at_owner(api, job),
-               *pause = reason_code(told) == REASON_SELF_PAUSED ? told : NULL;
-    const char *trouble = pause ? pause : jobs_complaint(api->jobs, job);
-    const struct jobs_last last = last_of(job);
-    if (!trouble && reason_code(told) == REASON_JOB_DENIED)
-        trouble = told;
-    return (struct api_job_state){.trouble = trouble,
+    // Only the owner knows whether the job paused itself or the owner's version is too old to run it.
+    const char *reported = owner_problem(api, job),
+               *pause = reason_code(reported) == REASON_SELF_PAUSED ? reported : NULL;
+    const char *problem = pause ? pause : jobs_diagnostic(api->jobs, job);
+    const struct jobs_last last = latest_result(job);
+    if (!problem && reason_code(reported) == REASON_JOB_DENIED)
+        problem = reported;
+    return (struct api_job_state){.problem = problem,
                                   .is_paused = job->spec.is_paused || pause,
                                   .needs_person =
-                                      trouble || (jobs_went_wrong(&last) && !job->spec.is_paused)};
+                                      problem || (jobs_is_failure(&last) && !job->spec.is_paused)};
 }
 
-// What no reply has room for is cut off.
-static const char *text_in(struct buffer *words)
+// Returns the buffer's text, truncated to the size that a reply allows.
+static const char *truncated_text(struct buffer *buffer)
 {
-    char *text = (char *)words->data;
-    if (words->size > LIMIT_TEXT_SIZE_MAX) {
+    char *text = (char *)buffer->data;
+    if (buffer->size > LIMIT_TEXT_SIZE_MAX) {
         text[LIMIT_TEXT_SIZE_MAX] = '\0';
         name_trim(text);
     }
     return text;
 }
 
-// The agent knows no reader's zone: instants are told in that of the job.
-static void word_job(const struct api *api, const struct job *job, struct buffer *when, struct buffer *where)
+// Describes when and where the job runs. Times use the job's time zone, since the agent does not know the
+// client's.
+static void describe_job(const struct api *api, const struct job *job, struct buffer *when,
+                         struct buffer *where)
 {
     const struct definition *definition = jobs_definition(api->jobs, job);
-    const struct zones_item *known = zones_find_item(&api->self->zones, definition->zone);
+    const struct zones_item *cached = zones_find_item(&api->self->zones, definition->zone);
     struct job_text_reader reader = {zone_utc(), "UTC", api->self->wall_ms, true};
-    if (known && known->zone)
-        reader = (struct job_text_reader){known->zone, known->name, api->self->wall_ms, true};
+    if (cached && cached->zone)
+        reader = (struct job_text_reader){cached->zone, cached->name, api->self->wall_ms, true};
     job_text_when(definition, &reader, when);
     job_text_where(definition, where);
 }
 
-// Completes what signed_of has begun.
+// Adds the job's status to a reply built by build_signed_reply, and sends it.
 static void reply_job(struct api *api, uint64_t client, const struct job *job, struct control_reply reply)
 {
     const struct api_job_state state = api_job_state(api, job);
-    const struct jobs_last last = last_of(job);
+    const struct jobs_last last = latest_result(job);
     const char *keepers[OWNER_KEEPER_COUNT] = {0};
     struct control_job *out = &reply.is.job;
     CLEANUP(buffer_deinit) struct buffer when = {0}, where = {0};
     struct owner_rank rank;
     const struct reason blackout = blackout_explain(job, api->self->wall_ms);
     owner_rank(api->jobs, job, NULL, 0, &rank);
-    word_job(api, job, &when, &where);
+    describe_job(api, job, &when, &where);
     out->paused = state.is_paused;
     out->running = job->run_count > 0;
     out->owner = name_rank(api, &rank, keepers);
@@ -168,16 +174,16 @@ static void reply_job(struct api *api, uint64_t client, const struct job *job, s
     out->next_ms = api_job_next_ms(api, job);
     out->last_due_ms = last.due_ms;
     out->last_status = last.status;
-    out->problem = state.trouble ? state.trouble : blackout.packed;
-    out->needs_person = state.needs_person;
-    out->when = text_in(&when);
-    out->where = text_in(&where);
+    out->problem = state.problem ? state.problem : blackout.packed;
+    out->needs_attention = state.needs_person;
+    out->when = truncated_text(&when);
+    out->where = truncated_text(&where);
     answer_reply(api->answers, client, &reply);
 }
 
 void api_job_reply(struct api *api, uint64_t client, const struct job *job)
 {
-    reply_job(api, client, job, signed_of(job, NULL));
+    reply_job(api, client, job, build_signed_reply(job, NULL));
 }
 
 static struct job *find_or_refuse(struct api *api, uint64_t client, const char *name)
@@ -194,8 +200,9 @@ static struct job *find_or_refuse(struct api *api, uint64_t client, const char *
     return NULL;
 }
 
-// A deleted name is not found, but who defines it anew has to begin above its even life.
-static void reply_dead_life(struct api *api, uint64_t client, const char *name)
+// Sends the incarnation number of a deleted job (always even). The client needs it to recreate the job with a
+// higher number.
+static void reply_deleted(struct api *api, uint64_t client, const char *name)
 {
     const struct table_job *row = jobs_row(api->jobs, name);
     if (!row || row->life == 0 || row->life % 2)
@@ -208,25 +215,26 @@ void api_job_changed_reply(struct api *api, uint64_t client, const char *name)
 {
     const struct job *job = jobs_find(api->jobs, name);
     if (!job || !job->row) {
-        reply_dead_life(api, client, name);
+        reply_deleted(api, client, name);
         return;
     }
-    struct control_reply reply = signed_of(job, NULL);
+    struct control_reply reply = build_signed_reply(job, NULL);
     reply.is.job.definition = (struct bytes){0};
     answer_reply(api->answers, client, &reply);
 }
 
-// Somebody is about to change them and does not care whose they are or how they went.
+// Sends only the signed records of the named jobs. A client that is about to change them needs no owner or
+// results.
 static void reply_named(struct api *api, uint64_t client, const struct control_request *request)
 {
-    struct signed_records room;
+    struct signed_records storage;
     for (size_t i = 0; i < request->name_count; i++) {
         const struct job *job = jobs_find(api->jobs, request->names[i]);
         if (!job || !job->row) {
-            reply_dead_life(api, client, request->names[i]);
+            reply_deleted(api, client, request->names[i]);
             continue;
         }
-        struct control_reply reply = signed_of(job, &room);
+        struct control_reply reply = build_signed_reply(job, &storage);
         answer_reply(api->answers, client, &reply);
     }
     answer_last(api->answers, client, 0, "%s", "");
@@ -242,17 +250,17 @@ void api_jobs(struct api *api, uint64_t client, const struct control_request *re
 
 void api_job(struct api *api, uint64_t client, const struct control_request *request)
 {
-    const struct job *known = jobs_find(api->jobs, request->job);
-    if (!known || !known->row)
-        reply_dead_life(api, client, request->job);
+    const struct job *job = jobs_find(api->jobs, request->job);
+    if (!job || !job->row)
+        reply_deleted(api, client, request->job);
     if (find_or_refuse(api, client, request->job))
         api_ask_latest(api, answer_new(api->answers, client, request));
 }
 
-static void reply_whole(struct api *api, uint64_t client, const struct job *job)
+static void reply_details(struct api *api, uint64_t client, const struct job *job)
 {
-    struct signed_records room;
-    struct control_reply reply = signed_of(job, &room);
+    struct signed_records storage;
+    struct control_reply reply = build_signed_reply(job, &storage);
     int64_t times_ms[CONTROL_NEXT_TIME_COUNT];
     size_t count = 0;
     for (int64_t due_ms = api_job_next_ms(api, job); due_ms && count < COUNT_OF(times_ms);
@@ -267,7 +275,7 @@ void api_job_done(struct api *api, struct answer *answer)
 {
     struct job *job = find_or_refuse(api, answer->client, answer->job);
     if (job) {
-        reply_whole(api, answer->client, job);
+        reply_details(api, answer->client, job);
         answer_last(api->answers, answer->client, 0, "%s", "");
     }
     answer_end(api->answers, answer);
@@ -281,7 +289,7 @@ void api_owner_reply(struct api *api, uint64_t client, const struct job *job, co
                                                .owner = name_rank(api, rank, keepers),
                                                .keepers = keepers,
                                                .keeper_count = rank->count,
-                                               .is_each = job->spec.is_per_node}};
+                                               .is_per_node = job->spec.is_per_node}};
     answer_reply(api->answers, client, &reply);
 }
 
@@ -290,7 +298,7 @@ void api_owner(struct api *api, uint64_t client, const struct control_request *r
     struct node_id without[CONTROL_NAME_COUNT_MAX];
     struct owner_rank rank;
     if (!request->job[0]) {
-        api_list_heirs(api, client, request);
+        api_list_successors(api, client, request);
         return;
     }
     struct job *job = find_or_refuse(api, client, request->job);

@@ -17,10 +17,10 @@
 
 enum {
     ANSWER_DRAIN_POLL_MS = 100,
-    ANSWER_KNOWN_MS = 2000, // after the start: until others can read what this node says
-    ANSWER_MEET_MS = 5000,  // for somebody to hear it, and of what was changed here last
-    ANSWER_COPY_MS = 15000, // for others to have the history that this node keeps
-    ANSWER_LEAVE_MS = 1500, // for the word of it to spread
+    ANSWER_KNOWN_MS = 2000, // time after startup until peers can verify this node's messages
+    ANSWER_MEET_MS = 5000,  // maximum wait to reach a peer and share the latest changes
+    ANSWER_COPY_MS = 15000, // maximum wait for this node's history to be replicated
+    ANSWER_LEAVE_MS = 1500, // time allowed for gossip to spread the departure
 };
 
 static void set_drained(struct api *api, bool drained)
@@ -33,7 +33,7 @@ static void set_drained(struct api *api, bool drained)
     fleet_dirty(api->fleet);
 }
 
-// Somebody else could own a job of this drained node, so it will be taken.
+// Returns true if this drained node still owns a job that another node will take over.
 static bool may_move(struct api *api)
 {
     for (size_t i = 0; i < api->jobs->count; i++) {
@@ -50,7 +50,8 @@ void api_drain(struct api *api, uint64_t client, const struct control_request *r
     set_drained(api, !request->undo);
     if (request->undo || request->now) {
         answer_last(api->answers, client, 0, "%s",
-                    request->undo ? "takes work again" : "drained; what runs here runs on");
+                    request->undo ? "no longer drained; accepts work again"
+                                  : "drained; runs in progress will continue");
         return;
     }
     struct answer *answer = answer_new(api->answers, client, request);
@@ -62,7 +63,7 @@ void api_drain_more(struct api *api, struct answer *answer)
 {
     size_t kept = 0;
     if (!api->self->drained) {
-        answer_close(api->answers, answer, 1, "somebody undid the drain meanwhile");
+        answer_close(api->answers, answer, 1, "the drain was cancelled by another command");
         return;
     }
     coalesce_write_all(api->runs);
@@ -76,19 +77,20 @@ void api_drain_more(struct api *api, struct answer *answer)
         answer_close(api->answers, answer, 0, "drained; %zu job%s, because no other node may run %s", kept,
                      kept == 1 ? " stays" : "s stay", kept == 1 ? "it" : "them");
     else
-        answer_close(api->answers, answer, 0, "drained; nothing is owned and nothing runs here");
+        answer_close(api->answers, answer, 0, "drained; this node owns no jobs and has no runs in progress");
 }
 
 void api_leave(struct api *api, uint64_t client, const struct control_request *request)
 {
     struct answer *answer = answer_new(api->answers, client, request);
-    answer->stage = ANSWER_MEETING;
+    answer->stage = ANSWER_FINDING_PEER;
     answer->deadline_ms = api->self->now_ms + ANSWER_MEET_MS;
     answer->poll_ms = api->self->now_ms;
     gossip_share(api->fleet->gossip);
 }
 
-// By the records: who has just been let in may not have heard a word of any of them.
+// Returns true if the fleet has other nodes. Uses the directory, because a node that just joined may not have
+// heard from any peer yet.
 static bool has_others(const struct api *api)
 {
     for (const struct directory_node *node = NULL; (node = directory_next(&api->self->directory, node));)
@@ -97,8 +99,8 @@ static bool has_others(const struct api *api)
     return false;
 }
 
-// A node that has just started has met nobody yet: if it left at once, nobody would ever know. And what
-// people changed here a moment ago would go with it.
+// Waits until this node has reached a peer and shared its recent changes. Leaving earlier would lose those
+// changes, and no peer would learn of the departure.
 void api_leave_met(struct api *api, struct answer *answer)
 {
     bool is_new = api->self->now_ms - api->self->booted_ms < ANSWER_KNOWN_MS || fleet_is_alone(api->fleet);
@@ -111,10 +113,11 @@ void api_leave_met(struct api *api, struct answer *answer)
     api_leave_handed_over(api, answer);
 }
 
-// Of what ran while it was alone, this node has the only record.
+// Waits until the history is replicated, then leaves. This node may hold the only record of runs made while
+// it was isolated.
 void api_leave_handed_over(struct api *api, struct answer *answer)
 {
-    bool is_done = anti_entropy_are_made(api->ledger) && !replication_waits(api->ledger);
+    bool is_done = anti_entropy_is_synced(api->ledger) && !replication_is_pending(api->ledger);
     answer->poll_ms = api->self->now_ms + ANSWER_DRAIN_POLL_MS;
     if (!fleet_is_alone(api->fleet) && !is_done && api->self->now_ms < answer->deadline_ms)
         return;
@@ -126,13 +129,13 @@ void api_leave_handed_over(struct api *api, struct answer *answer)
 
 void api_leave_more(struct api *api, struct answer *answer)
 {
-    bool is_lost = !fleet_is_out(api->fleet) && // nobody waits for a copy, and its name is another's
-                   has_others(api) &&
-                   (!gossip_is_shared(api->fleet->gossip) || replication_waits(api->ledger));
+    // Peers do not wait for a clone, and its name belongs to the original
+    bool is_lost = !fleet_is_out(api->fleet) && has_others(api) &&
+                   (!gossip_is_shared(api->fleet->gossip) || replication_is_pending(api->ledger));
     if (is_lost)
         answer_close(api->answers, answer, 0,
-                     "what was written here last may have reached nobody, nor that this node left; "
-                     "where the others still wait for it: `katydid expel %s`",
+                     "the latest changes and this node's departure may not have reached any peer; if other "
+                     "nodes still list it, run `katydid expel %s` there",
                      fleet_node_name(api->fleet, &api->self->id));
     else
         answer_close(api->answers, answer, 0, "%s", "");

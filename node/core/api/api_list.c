@@ -1,7 +1,7 @@
-// api_list.c - looks through all jobs for those that somebody wants, some in each step.
+// api_list.c - filtered job listings, computed incrementally over several steps.
 //
-// What is cheap to ask is asked first, and only what is told is ranked among all nodes. Jobs come and go
-// between two steps, so the answer keeps a name, not a place.
+// Cheap filters run first, and the owner ranking is computed only for jobs that are sent. Jobs can be added
+// or removed between steps, so the position is saved as a job name rather than an index.
 #include "node/core/api/api.h"
 
 #include "crdt/table_job.h"
@@ -14,16 +14,17 @@
 #include <stdio.h>
 #include <string.h>
 
-enum {                      // in the scores of job/owner.h
-    LIST_NEXT_SCORES = 8,   // to find a due time
-    LIST_REPLY_SCORES = 24, // to decode, word and encode a job
+enum {                      // work costs, in the score units of job/owner.h
+    LIST_NEXT_SCORES = 8,   // cost of computing a due time
+    LIST_REPLY_SCORES = 24, // cost of decoding, describing and encoding a job
 };
 
 struct step {
     struct api *api;
     struct answer *answer;
     struct answer_list *list;
-    const struct owner_view_node *owners[CONTROL_NAME_COUNT_MAX]; // those of the list that count now
+    // The requested nodes that are in the current owner view
+    const struct owner_view_node *owners[CONTROL_NAME_COUNT_MAX];
     size_t owner_count;
 };
 
@@ -38,7 +39,8 @@ static struct answer *list_new(struct api *api, uint64_t client, const struct co
                              .paused = request->paused,
                              .owners = owner_count ? base_copy(owners, owner_count * sizeof *owners) : NULL,
                              .owner_count = owner_count};
-    answer->failed = false; // others tell of all jobs, or one that has recovered would stay failed here
+    // Peers must report all jobs, or a job that has recovered would still appear failed here.
+    answer->failed = false;
     snprintf(list->after, sizeof list->after, "%s", request->after ? request->after : "");
     for (size_t i = 0; request->search && request->search[i] && i + 1 < sizeof list->search; i++)
         list->search[i] = ascii_upper(request->search[i]);
@@ -54,17 +56,18 @@ void api_list_jobs(struct api *api, uint64_t client, const struct control_reques
         api_ask_latest(api, list_new(api, client, request, &owner, named.name_count));
 }
 
-void api_list_heirs(struct api *api, uint64_t client, const struct control_request *request)
+void api_list_successors(struct api *api, uint64_t client, const struct control_request *request)
 {
     struct node_id dead[CONTROL_NAME_COUNT_MAX];
     if (!request->name_count)
-        answer_last(api->answers, client, 2, "name a job, or the nodes whose jobs are meant");
+        answer_last(api->answers, client, 2, "specify a job or at least one node");
     else if (api_find_nodes(api, client, request, dead))
         api_list_more(api, list_new(api, client, request, dead, request->name_count));
 }
 
-// As people see the name: else every job of the default namespace would have an m, a, i and n.
-static bool has_in_name(const struct job *job, const char *search)
+// Searches the job's displayed name. The full name would make "main" match every job in the default
+// namespace.
+static bool matches_search(const struct job *job, const char *search)
 {
     const char *name = strchr(search, '/') ? job->name : name_short_job(job->name);
     for (; *name; name++)
@@ -73,7 +76,7 @@ static bool has_in_name(const struct job *job, const char *search)
     return false;
 }
 
-static bool is_of_owners(const struct step *step, const struct job *job)
+static bool matches_owner(const struct step *step, const struct job *job)
 {
     for (size_t i = 0; i < step->owner_count; i++)
         if (owner_is(step->api->jobs, job, step->owners[i]))
@@ -81,24 +84,24 @@ static bool is_of_owners(const struct step *step, const struct job *job)
     return !step->list->owner_count;
 }
 
-static bool has_room(const struct step *step)
+static bool is_below_limit(const struct step *step)
 {
-    return !step->answer->limit || step->list->told_count < step->answer->limit;
+    return !step->answer->limit || step->list->sent_count < step->answer->limit;
 }
 
 static bool is_on_page(const struct step *step, const struct job *job)
 {
-    return has_room(step) && strcmp(job->name, step->list->after) > 0;
+    return is_below_limit(step) && strcmp(job->name, step->list->after) > 0;
 }
 
-static void tell_job(struct step *step, const struct job *job)
+static void send_job(struct step *step, const struct job *job)
 {
-    step->list->told_count++;
+    step->list->sent_count++;
     step->api->self->effort.scores += LIST_REPLY_SCORES;
     api_job_reply(step->api, step->answer->client, job);
 }
 
-static void look_at_due(struct step *step, const struct job *job)
+static void filter_by_due(struct step *step, const struct job *job)
 {
     int64_t next_ms = api_job_state(step->api, job).is_paused ? 0 : api_job_next_ms(step->api, job);
     step->api->self->effort.scores += LIST_NEXT_SCORES;
@@ -109,67 +112,67 @@ static void look_at_due(struct step *step, const struct job *job)
         heap_set(&step->list->soonest, job->index, next_ms);
 }
 
-static void look_at_job(struct step *step, const struct job *job)
+static void filter_job(struct step *step, const struct job *job)
 {
     struct answer_list *list = step->list;
-    if (!has_in_name(job, list->search) || (list->conflicts && !table_job_next_conflict(job->row, NULL)) ||
+    if (!matches_search(job, list->search) || (list->conflicts && !table_job_next_conflict(job->row, NULL)) ||
         (list->failed && !api_job_state(step->api, job).needs_person) ||
-        (list->paused && !api_job_state(step->api, job).is_paused) || !is_of_owners(step, job))
+        (list->paused && !api_job_state(step->api, job).is_paused) || !matches_owner(step, job))
         return;
     if (step->answer->at_ms) {
-        look_at_due(step, job);
+        filter_by_due(step, job);
         return;
     }
     list->tally.match_count++;
     if (is_on_page(step, job))
-        tell_job(step, job);
+        send_job(step, job);
 }
 
-static void look_at_heir(struct step *step, const struct job *job)
+static void filter_successor(struct step *step, const struct job *job)
 {
     struct answer_list *list = step->list;
     struct owner_rank rank;
-    if (!is_of_owners(step, job))
+    if (!matches_owner(step, job))
         return;
     owner_rank(step->api->jobs, job, list->owners, list->owner_count, &rank);
-    list->tally.orphan_count += rank.nobody_eligible;
-    if (list->failed && !rank.nobody_eligible)
+    list->tally.orphan_count += rank.none_eligible;
+    if (list->failed && !rank.none_eligible)
         return;
     list->tally.match_count++;
     if (!is_on_page(step, job))
         return;
-    list->told_count++;
+    list->sent_count++;
     api_owner_reply(step->api, step->answer->client, job, &rank);
 }
 
-// These two go on until the effort of this step has reached `most`. False: there is more.
-static bool look_on(struct step *step, uint64_t most)
+// Filters jobs until the step's work counter reaches `budget`. Returns false if jobs remain.
+static bool scan_jobs(struct step *step, uint64_t budget)
 {
     const struct jobs *jobs = step->api->jobs;
     uint64_t *scores = &step->api->self->effort.scores;
     size_t at = jobs_count_up_to(jobs, step->list->last);
-    for (; at < jobs->count && *scores < most; at++, *scores += OWNER_JOB_SCORES) {
+    for (; at < jobs->count && *scores < budget; at++, *scores += OWNER_JOB_SCORES) {
         if (!jobs->items[at]->row)
             continue;
         step->list->tally.job_count++;
-        (step->answer->kind == CONTROL_OWNER ? look_at_heir : look_at_job)(step, jobs->items[at]);
+        (step->answer->kind == CONTROL_OWNER ? filter_successor : filter_job)(step, jobs->items[at]);
     }
     if (at)
         snprintf(step->list->last, sizeof step->list->last, "%s", jobs->items[at - 1]->name);
     return at == jobs->count;
 }
 
-static bool tell_soonest(struct step *step, uint64_t most)
+static bool send_soonest(struct step *step, uint64_t budget)
 {
     const struct jobs *jobs = step->api->jobs;
     struct heap_entry first;
-    while (has_room(step) && heap_first(&step->list->soonest, &first)) {
+    while (is_below_limit(step) && heap_first(&step->list->soonest, &first)) {
         const struct job *job = first.index < jobs->index_count ? jobs->by_index[first.index] : NULL;
-        if (step->api->self->effort.scores >= most)
+        if (step->api->self->effort.scores >= budget)
             return false;
         heap_remove(&step->list->soonest, first.index);
         if (job && job->row)
-            tell_job(step, job);
+            send_job(step, job);
     }
     return true;
 }
@@ -178,11 +181,11 @@ void api_list_more(struct api *api, struct answer *answer)
 {
     struct step step = {.api = api, .answer = answer, .list = answer->list};
     const struct owner_view *view = owner_view_get(api->jobs);
-    uint64_t most = api->self->effort.scores + OWNER_STEP_SCORES;
+    uint64_t budget = api->self->effort.scores + OWNER_STEP_SCORES;
     for (size_t i = 0; i < view->count && step.owner_count < COUNT_OF(step.owners); i++)
         if (node_id_is_among(&view->nodes[i].rank.id, step.list->owners, step.list->owner_count))
             step.owners[step.owner_count++] = &view->nodes[i];
-    if (!look_on(&step, most) || !tell_soonest(&step, most)) {
+    if (!scan_jobs(&step, budget) || !send_soonest(&step, budget)) {
         answer->stage = ANSWER_LISTING;
         answer->poll_ms = api->self->now_ms;
         return;

@@ -29,7 +29,7 @@ void api_logs_more(struct api *api, struct answer *answer)
 void api_logs(struct api *api, uint64_t client, const struct control_request *request)
 {
     if (!request->run[0] && !request->job[0]) {
-        answer_last(api->answers, client, 2, "name a job or a run");
+        answer_last(api->answers, client, 2, "specify a job or a run");
         return;
     }
     if (!request->run[0] && !jobs_row(api->jobs, request->job)) {
@@ -39,16 +39,16 @@ void api_logs(struct api *api, uint64_t client, const struct control_request *re
     struct answer *answer = answer_new(api->answers, client, request);
     struct effect_query query = {.kind = request->run[0] ? EFFECT_QUERY_RUN : EFFECT_QUERY_RUNS,
                                  .job = request->run[0] ? "" : answer->job,
-                                 .until_ms = api->self->wall_ms, // what is claimed ahead has said nothing yet
+                                 .until_ms = api->self->wall_ms, // runs claimed in advance have no output yet
                                  .limit = 5};
     snprintf(query.run_prefix, sizeof query.run_prefix, "%s", request->run);
     ask_fleet(api->intake, answer, &query);
 }
 
-// It ended or runs somewhere, or its node went away with it: what that one said meanwhile is with the
-// keepers.
-static bool may_have_said_something(const struct api *api, const struct answer *answer,
-                                    const struct history_due *due, const struct history_run *run)
+// Returns true if the run may have output: it has ended, is running, or its node died after sending output to
+// the replicas.
+static bool may_have_output(const struct api *api, const struct answer *answer, const struct history_due *due,
+                            const struct history_run *run)
 {
     return run->status != LEDGER_OPEN || due->verdict == LEDGER_LOST || runs_has(api->runs, &run->run) ||
            answer_is_live(answer, &run->run) || fleet_is_gone(api->fleet, &run->executor);
@@ -56,18 +56,18 @@ static bool may_have_said_something(const struct api *api, const struct answer *
 
 struct chosen {
     const struct history_due *due;
-    const struct history_run *run; // NULL: none
+    const struct history_run *run; // NULL if no run was found
 };
 
-// The newest run that has started; for a part, its whole.
-static struct chosen choose(const struct api *api, const struct answer *answer)
+// Selects the newest run that has started. For a task, selects its fan-out run.
+static struct chosen choose_run(const struct api *api, const struct answer *answer)
 {
     for (size_t i = 0; i < answer->gather.count; i++) {
         const struct history_due *due = &answer->gather.items[i];
         const struct history_run *run = history_deciding_run(due);
-        if (!run || !may_have_said_something(api, answer, due, run))
+        if (!run || !may_have_output(api, answer, due, run))
             continue;
-        while (due->is_part)
+        while (due->is_task)
             due--;
         return (struct chosen){due, history_deciding_run(due)};
     }
@@ -89,7 +89,7 @@ static void page_done(struct api *api, struct answer *answer)
         answer->poll_ms = api->self->now_ms + ANSWER_LOGS_POLL_MS;
     } else if (!answer->next_segment && answer->output_bytes && !answer->unreachable_count) {
         answer_close(api->answers, answer, 0,
-                     "its %llu bytes of output were given up, to make room for what others said since",
+                     "the run's %llu bytes of output were deleted to free space for newer output",
                      (unsigned long long)answer->output_bytes);
     } else {
         answer_finish(api->answers, answer, 0);
@@ -133,10 +133,10 @@ void api_logs_done(struct api *api, struct answer *answer)
     if (answer->run_prefix[0])
         chosen.due = api_find_run(answer, &chosen.run);
     else
-        chosen = choose(api, answer);
+        chosen = choose_run(api, answer);
     const struct history_run *run = chosen.run;
-    if (run && chosen.due->part_count) {
-        api_reply_parts(api, answer, chosen.due);
+    if (run && chosen.due->task_count) {
+        api_reply_tasks(api, answer, chosen.due);
         answer_finish(api->answers, answer, 0);
     } else if (run) {
         answer->run = run->run;
@@ -144,9 +144,9 @@ void api_logs_done(struct api *api, struct answer *answer)
         answer->run_is_known = true;
         api_logs_more(api, answer);
     } else if (answer->run_prefix[0]) {
-        answer_close(api->answers, answer, 4, "no run has an id that begins so; `katydid runs` lists them");
+        answer_close(api->answers, answer, 4, "no run id starts with that prefix; `katydid runs` lists them");
     } else {
-        answer_close(api->answers, answer, 4, "%s has not run yet; `katydid next %s` says when it will",
+        answer_close(api->answers, answer, 4, "%s has not run yet; `katydid next %s` shows when it is due",
                      answer->job, answer->job);
     }
 }

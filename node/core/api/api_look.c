@@ -1,4 +1,5 @@
-// api_look.c - what would keep a job from starting on the other nodes that it is meant for.
+// api_look.c - remote preflight check: asks a job's target nodes whether anything would prevent it from
+// starting.
 #include "node/core/api/api.h"
 
 #include "crdt/directory.h"
@@ -10,11 +11,11 @@
 #include "node/core/self/query_id.h"
 #include "node/core/self/self.h"
 
-enum { LOOK_NODE_COUNT_MAX = 8 }; // where there are more they are mostly alike
+enum { CHECK_NODES_MAX = 8 }; // a sample is enough, as nodes tend to be alike
 
-// Those that are surely here: somebody waits for this, and it is no more than a hint.
-static size_t choose_nodes(const struct api *api, const struct job *job,
-                           struct node_id out[LOOK_NODE_COUNT_MAX])
+// Selects live target nodes other than this one. Suspect nodes are skipped, because a user is waiting and the
+// check is only advisory.
+static size_t choose_nodes(const struct api *api, const struct job *job, struct node_id out[CHECK_NODES_MAX])
 {
     const struct jobs_reach reach = jobs_reach_of(api->jobs, job);
     size_t count = 0;
@@ -22,7 +23,7 @@ static size_t choose_nodes(const struct api *api, const struct job *job,
         if (node_id_equal(&node->id, &api->self->id) ||
             fleet_state_of(api->fleet, &node->id) != FLEET_ALIVE || !jobs_reaches(&reach, node))
             continue;
-        if (count < LOOK_NODE_COUNT_MAX)
+        if (count < CHECK_NODES_MAX)
             out[count++] = node->id;
         else if (jobs_prefers(&reach, node))
             out[0] = node->id;
@@ -33,18 +34,18 @@ static size_t choose_nodes(const struct api *api, const struct job *job,
 void api_look(struct api *api, uint64_t client, const struct control_request *request)
 {
     const struct job *job = jobs_find(api->jobs, request->job);
-    struct node_id nodes[LOOK_NODE_COUNT_MAX];
+    struct node_id nodes[CHECK_NODES_MAX];
     size_t count = job && job->row ? choose_nodes(api, job, nodes) : 0;
     struct answer *answer = answer_new(api->answers, client, request);
     answer->query = query_id_new(api->self, QUERY_API);
-    answer->deadline_ms = api->self->now_ms + ASK_PATIENCE_MS;
-    answer->waiting = count ? ask_look(api->intake, answer, job, nodes, count) : 0;
+    answer->deadline_ms = api->self->now_ms + ASK_TIMEOUT_MS;
+    answer->waiting = count ? ask_preflight(api->intake, answer, job, nodes, count) : 0;
     if (!answer->waiting)
         api_look_done(api, answer);
 }
 
-void api_look_told(struct api *api, const struct answer *answer, const char *problem,
-                   const struct node_id *from)
+void api_look_received(struct api *api, const struct answer *answer, const char *problem,
+                       const struct node_id *from)
 {
     struct control_reply reply = {
         .kind = CONTROL_REPLY_STORY,

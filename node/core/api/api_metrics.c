@@ -1,8 +1,8 @@
-// api_metrics.c - the meters of all nodes, and how each job fares.
+// api_metrics.c - collects node metrics and job status from the whole fleet.
 //
-// Each node is asked for page after page (intake/readout.h), this one like the others, and few in a step. A
-// meter is passed on as it comes; what is told of jobs is merged, and listed in the end. Nodes speak
-// unsigned: nothing is decided by it.
+// Every node, including this one, is queried page by page (intake/readout.h), a few nodes per step. Node
+// metrics are forwarded on arrival; job status is merged and listed at the end. Replies are unsigned, so they
+// are used for display only.
 #include "node/core/api/api.h"
 
 #include "crdt/directory_node.h"
@@ -18,11 +18,11 @@
 #include <string.h>
 
 enum {
-    STEP_ASK_COUNT = 4,     // each may open a link
-    STEP_REPLY_COUNT = 128, // nodes that did not answer, and jobs
-    AGAIN_MS = 10,          // for a node that waits for its disk
-    LONGEST_MS = 8000,      // Prometheus gives up after ten seconds
-    AHEAD_MS = 60 * 1000,   // by which clocks that are trusted may differ
+    STEP_ASK_COUNT = 4,      // queries per step; each may open a link
+    STEP_REPLY_COUNT = 128,  // rows per step when listing jobs and unresponsive nodes
+    RETRY_MS = 10,           // retry delay for a node that is waiting for its disk
+    TIMEOUT_MS = 8000,       // overall timeout; Prometheus gives up after 10 s
+    SKEW_MAX_MS = 60 * 1000, // tolerated skew between trusted clocks
 };
 
 static bool is_self(const struct api *api, const struct node_id *id)
@@ -30,41 +30,43 @@ static bool is_self(const struct api *api, const struct node_id *id)
     return node_id_equal(id, &api->self->id);
 }
 
-static bool is_here(enum fleet_state state)
+static bool is_reachable(enum fleet_state state)
 {
     return state == FLEET_ALIVE || state == FLEET_SUSPECT;
 }
 
-// A name stands for one node, the last that got it.
+// Returns true if the node appears in the metrics. If several nodes had the same name, only the latest is
+// listed.
 static bool is_listed(const struct api *api, const struct directory_node *node)
 {
-    return !node->is_revoked && !node->has_lost_name && !fleet_is_history(api->fleet, node) &&
+    return !node->is_revoked && !node->has_lost_name && !fleet_is_obsolete(api->fleet, node) &&
            fleet_state_of(api->fleet, &node->id) != FLEET_LEFT;
 }
 
 void api_metrics(struct api *api, uint64_t client, const struct control_request *request)
 {
     struct answer *answer = answer_new(api->answers, client, request);
-    struct answer_metering *metering = &answer->metering;
+    struct answer_metrics *metering = &answer->metrics;
     metering->has_jobs = !request->without_jobs;
-    metering->end_ms = api->self->now_ms + LONGEST_MS;
+    metering->end_ms = api->self->now_ms + TIMEOUT_MS;
     for (const struct directory_node *node = NULL; (node = directory_next(&api->self->directory, node));) {
         bool is_own = is_self(api, &node->id);
         if (request->local ? !is_own : !is_listed(api, node))
             continue;
-        bool can_tell = is_own || is_here(fleet_state_of(api->fleet, &node->id));
+        bool can_reply = is_own || is_reachable(fleet_state_of(api->fleet, &node->id));
         *APPEND(metering->sources, metering->source_count, metering->source_capacity) =
-            (struct answer_source){.node = node->id, .ask_ms = can_tell ? api->self->now_ms : UINT64_MAX};
+            (struct answer_source){.node = node->id, .query_ms = can_reply ? api->self->now_ms : UINT64_MAX};
     }
-    answer->stage = ANSWER_METERING;
+    answer->stage = ANSWER_METRICS_QUERY;
     answer->query = query_id_new(api->self, QUERY_API);
-    answer->waiting = 1; // api_metrics_more, which alone says when all is said
+    answer->waiting = 1; // held by api_metrics_more, which decides when the query is complete
     answer->poll_ms = api->self->now_ms;
 }
 
-// --- what is told ---
+// --- replies from nodes ---
 
-// The index of a job that is deleted meanwhile goes to another. FNV-1a.
+// Returns a nonzero FNV-1a hash of the job's name and incarnation, to detect that a deleted job's index was
+// reused.
 static uint32_t tag_of(const struct job *job)
 {
     uint32_t tag = 2166136261u ^ (uint32_t)job->life;
@@ -73,48 +75,51 @@ static uint32_t tag_of(const struct job *job)
     return tag | 1;
 }
 
-static struct answer_standing *standing_of(struct api *api, struct answer_metering *metering,
-                                           const struct job *job)
+static struct answer_job_status *find_status(struct api *api, struct answer_metrics *metering,
+                                             const struct job *job)
 {
-    if (!metering->standings) {
-        metering->standing_count = api->jobs->index_count;
-        metering->standings = base_alloc(metering->standing_count, sizeof *metering->standings);
+    if (!metering->statuses) {
+        metering->status_count = api->jobs->index_count;
+        metering->statuses = base_alloc(metering->status_count, sizeof *metering->statuses);
     }
-    if (job->index >= metering->standing_count)
+    if (job->index >= metering->status_count)
         return NULL;
-    struct answer_standing *standing = &metering->standings[job->index];
+    struct answer_job_status *entry = &metering->statuses[job->index];
     const uint32_t tag = tag_of(job);
-    if (standing->tag != tag)
-        *standing = (struct answer_standing){.tag = tag};
-    return standing;
+    if (entry->tag != tag)
+        *entry = (struct answer_job_status){.tag = tag};
+    return entry;
 }
 
-// All speak of the same due times, and the latest counts; unless each node has its own.
-static void merge(struct api *api, struct answer_metering *metering, const struct message_health *told)
+// Merges one node's report on a job. The latest due time wins, except for per-node jobs, where failing nodes
+// are counted.
+static void merge_report(struct api *api, struct answer_metrics *metering,
+                         const struct message_health *report)
 {
-    const struct job *job = jobs_find(api->jobs, told->job);
-    bool can_be =
-        MAX_OF(told->good_ms, told->bad_ms) <= api->self->wall_ms + AHEAD_MS || !clock_is_sure(api->self);
-    struct answer_standing *standing =
-        job && job->row && job->life == told->life && can_be ? standing_of(api, metering, job) : NULL;
-    if (!standing)
+    const struct job *job = jobs_find(api->jobs, report->job);
+    bool is_plausible = MAX_OF(report->good_ms, report->bad_ms) <= api->self->wall_ms + SKEW_MAX_MS ||
+                        !clock_is_sure(api->self);
+    struct answer_job_status *entry =
+        job && job->row && job->life == report->life && is_plausible ? find_status(api, metering, job) : NULL;
+    if (!entry)
         return;
-    if (told->bad_ms > standing->bad_ms) {
-        standing->bad_ms = told->bad_ms;
-        standing->status = (uint8_t)told->status;
+    if (report->bad_ms > entry->bad_ms) {
+        entry->bad_ms = report->bad_ms;
+        entry->status = (uint8_t)report->status;
     }
     if (!job->spec.is_per_node) {
-        standing->good_ms = MAX_OF(standing->good_ms, told->good_ms);
-        standing->failing_count = standing->bad_ms > standing->good_ms;
+        entry->good_ms = MAX_OF(entry->good_ms, report->good_ms);
+        entry->failing_count = entry->bad_ms > entry->good_ms;
         return;
     }
-    if (told->bad_ms > told->good_ms && standing->failing_count < metering->source_count)
-        standing->failing_count++;
-    if (told->good_ms && (!standing->good_ms || told->good_ms < standing->good_ms))
-        standing->good_ms = told->good_ms;
+    if (report->bad_ms > report->good_ms && entry->failing_count < metering->source_count)
+        entry->failing_count++;
+    if (report->good_ms && (!entry->good_ms || report->good_ms < entry->good_ms))
+        entry->good_ms = report->good_ms;
 }
 
-// Who a node is, and whether it is there, it does not say itself.
+// Sends a node's metrics to the client. Its name, state and version come from local membership data, not from
+// its reply.
 static void reply_meter(struct api *api, const struct answer *answer, const struct answer_source *source,
                         const struct control_meter *meter)
 {
@@ -139,12 +144,12 @@ static void request_next_page(struct api *api, struct answer_source *source, con
         return;
     if (last_job[0])
         memcpy(source->after, last_job, sizeof source->after);
-    source->ask_ms = api->self->now_ms + (last_job[0] ? 0 : AGAIN_MS);
+    source->query_ms = api->self->now_ms + (last_job[0] ? 0 : RETRY_MS);
 }
 
 // After an invalid page the node is not queried again and counts as not having answered.
-static void take_page(struct api *api, struct answer *answer, struct answer_source *source,
-                      const struct message_metrics *page)
+static void handle_page(struct api *api, struct answer *answer, struct answer_source *source,
+                        const struct message_metrics *page)
 {
     CLEANUP(arena_deinit) struct arena arena = {0};
     struct control_reply last;
@@ -152,8 +157,8 @@ static void take_page(struct api *api, struct answer *answer, struct answer_sour
     const bool is_valid =
         page->jobs.count <= READOUT_JOB_COUNT &&
         (!is_last || (!control_reply_decode(page->meter, &arena, &last) && last.kind == CONTROL_REPLY_METER));
-    for (size_t i = 0; is_valid && answer->metering.has_jobs && i < page->jobs.count; i++)
-        merge(api, &answer->metering, &page->jobs.items[i]);
+    for (size_t i = 0; is_valid && answer->metrics.has_jobs && i < page->jobs.count; i++)
+        merge_report(api, &answer->metrics, &page->jobs.items[i]);
     source->has_answered = is_valid && is_last;
     if (source->has_answered)
         reply_meter(api, answer, source, &last.is.meter);
@@ -161,93 +166,96 @@ static void take_page(struct api *api, struct answer *answer, struct answer_sour
         request_next_page(api, source, page->last_job);
 }
 
-void api_metrics_told(struct api *api, struct answer *answer, const struct message_metrics *page,
-                      const struct node_id *from)
+void api_metrics_received(struct api *api, struct answer *answer, const struct message_metrics *page,
+                          const struct node_id *from)
 {
-    for (size_t i = 0; i < answer->metering.source_count; i++)
-        if (node_id_equal(&answer->metering.sources[i].node, from))
-            take_page(api, answer, &answer->metering.sources[i], page);
+    for (size_t i = 0; i < answer->metrics.source_count; i++)
+        if (node_id_equal(&answer->metrics.sources[i].node, from))
+            handle_page(api, answer, &answer->metrics.sources[i], page);
     answer->poll_ms = api->self->now_ms;
 }
 
-// --- asking ---
+// --- queries ---
 
-static void ask_self(struct api *api, struct answer *answer, struct answer_source *source, const char *after)
+static void query_self(struct api *api, struct answer *answer, struct answer_source *source,
+                       const char *after)
 {
     struct message_metrics page;
     readout_page(api->intake, after, &page);
-    take_page(api, answer, source, &page);
+    handle_page(api, answer, source, &page);
     readout_page_deinit(&page);
 }
 
-// When time runs out its meter is asked for alone: the other keepers may have told of its jobs.
-static void ask(struct api *api, struct answer *answer, struct answer_source *source)
+// Requests a node's next page. Near the timeout only node metrics are requested, since other replicas may
+// have reported its jobs.
+static void query_node(struct api *api, struct answer *answer, struct answer_source *source)
 {
-    bool is_late = api->self->now_ms + ASK_PATIENCE_MS >= answer->metering.end_ms;
-    const char *after = answer->metering.has_jobs && !is_late ? source->after : NULL;
-    if (answer->metering.has_jobs && is_late)
+    bool is_late = api->self->now_ms + ASK_TIMEOUT_MS >= answer->metrics.end_ms;
+    const char *after = answer->metrics.has_jobs && !is_late ? source->after : NULL;
+    if (answer->metrics.has_jobs && is_late)
         answer_unreachable(answer, fleet_node_name(api->fleet, &source->node));
-    source->ask_ms = UINT64_MAX;
-    answer->deadline_ms = MIN_OF(api->self->now_ms + ASK_PATIENCE_MS, answer->metering.end_ms);
+    source->query_ms = UINT64_MAX;
+    answer->deadline_ms = MIN_OF(api->self->now_ms + ASK_TIMEOUT_MS, answer->metrics.end_ms);
     if (is_self(api, &source->node))
-        ask_self(api, answer, source, after);
+        query_self(api, answer, source, after);
     else
-        answer->waiting += ask_readout(api->intake, answer, &source->node, after);
+        answer->waiting += ask_metrics(api->intake, answer, &source->node, after);
 }
 
-// In turn, so that none is left out for one that has much to tell.
+// Queries the nodes round-robin, so that a node with many pages cannot starve the others.
 void api_metrics_more(struct api *api, struct answer *answer)
 {
-    struct answer_metering *metering = &answer->metering;
+    struct answer_metrics *metering = &answer->metrics;
     const uint64_t now_ms = api->self->now_ms;
     uint64_t next_ms = UINT64_MAX;
-    for (size_t i = 0, asked = 0, first = metering->turn;
+    for (size_t i = 0, asked = 0, first = metering->next_source;
          now_ms < metering->end_ms && i < metering->source_count; i++) {
         struct answer_source *source = &metering->sources[(first + i) % metering->source_count];
-        if (source->ask_ms <= now_ms && asked < STEP_ASK_COUNT) {
-            ask(api, answer, source);
+        if (source->query_ms <= now_ms && asked < STEP_ASK_COUNT) {
+            query_node(api, answer, source);
             asked++;
-            metering->turn = (first + i + 1) % metering->source_count;
+            metering->next_source = (first + i + 1) % metering->source_count;
         }
-        next_ms = MIN_OF(next_ms, source->ask_ms);
+        next_ms = MIN_OF(next_ms, source->query_ms);
     }
-    answer->poll_ms = MAX_OF(MIN_OF(next_ms, now_ms + AGAIN_MS), now_ms);
+    answer->poll_ms = MAX_OF(MIN_OF(next_ms, now_ms + RETRY_MS), now_ms);
     if (next_ms != UINT64_MAX || answer->waiting > 1)
         return;
     answer->query = 0;
     answer->job[0] = 0;
-    answer->stage = ANSWER_METERED;
+    answer->stage = ANSWER_METRICS_SEND;
     answer->poll_ms = now_ms;
 }
 
-// --- the end ---
+// --- final listing ---
 
-static void reply_standing(struct api *api, const struct answer *answer, const struct job *job)
+static void reply_job_status(struct api *api, const struct answer *answer, const struct job *job)
 {
-    const struct answer_metering *metering = &answer->metering;
-    const struct answer_standing *told =
-        job->index < metering->standing_count ? &metering->standings[job->index] : NULL;
+    const struct answer_metrics *metering = &answer->metrics;
+    const struct answer_job_status *report =
+        job->index < metering->status_count ? &metering->statuses[job->index] : NULL;
     struct control_reply reply = {.kind = CONTROL_REPLY_STANDING,
                                   .is.standing = {.job = job->name, .paused = job->spec.is_paused}};
-    struct control_standing *out = &reply.is.standing;
-    out->known = told && told->tag == tag_of(job);
+    struct control_job_health *out = &reply.is.standing;
+    out->known = report && report->tag == tag_of(job);
     if (out->known) {
-        out->failing = told->failing_count;
-        out->last_success_ms = told->good_ms;
-        out->last_failure_ms = told->bad_ms;
-        out->last_failure = (enum ledger_status)told->status;
+        out->failing = report->failing_count;
+        out->last_success_ms = report->good_ms;
+        out->last_failure_ms = report->bad_ms;
+        out->last_failure = (enum ledger_status)report->status;
     }
     if (out->known || !answer->local)
         answer_reply(api->answers, answer->client, &reply);
 }
 
-// False: there are more. The answer keeps the name of the last.
+// Sends the next batch of job status rows and saves the position in `answer->job`. Returns false if more
+// remain.
 static bool list_jobs(struct api *api, struct answer *answer)
 {
     size_t at = jobs_count_up_to(api->jobs, answer->job);
     for (size_t end = MIN_OF(at + STEP_REPLY_COUNT, api->jobs->count); at < end; at++)
         if (api->jobs->items[at]->row)
-            reply_standing(api, answer, api->jobs->items[at]);
+            reply_job_status(api, answer, api->jobs->items[at]);
     if (at < api->jobs->count)
         snprintf(answer->job, sizeof answer->job, "%s", api->jobs->items[at - 1]->name);
     return at == api->jobs->count;
@@ -255,7 +263,7 @@ static bool list_jobs(struct api *api, struct answer *answer)
 
 void api_metrics_list(struct api *api, struct answer *answer)
 {
-    struct answer_metering *metering = &answer->metering;
+    struct answer_metrics *metering = &answer->metrics;
     for (size_t i = 0; metering->source_count && i < STEP_REPLY_COUNT; i++) {
         const struct answer_source *source = &metering->sources[--metering->source_count];
         if (source->has_answered)

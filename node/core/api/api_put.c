@@ -12,7 +12,7 @@
 #include "proto/change.h"
 #include "proto/envelope.h"
 
-static bool is_run_order(const struct envelope *envelope)
+static bool is_run_request(const struct envelope *envelope)
 {
     CLEANUP(arena_deinit) struct arena arena = {0};
     struct order order;
@@ -20,35 +20,37 @@ static bool is_run_order(const struct envelope *envelope)
            order.action == ORDER_RUN;
 }
 
-// What starts something waits for room: taken now, it would be carried out and then forgotten.
+// Returns why this node cannot accept the record, or NULL. A full disk rejects records that start runs,
+// because those runs could not be recorded.
 static const char *refuse_record(const struct api *api, struct bytes record)
 {
     if (answer_is_leaving(api->answers))
-        return "this node is leaving the fleet, so it takes no changes; use another node";
+        return "this node is leaving the fleet and accepts no changes; use another node";
     if (!clock_is_trusted(api->self))
-        return "this node's clock is not trusted, so it takes no changes; use another node, set the clock, "
-               "or `katydid clock trust`";
+        return "this node's clock is not trusted, so it accepts no changes; use another node, set the clock, "
+               "or run `katydid clock trust`";
     struct envelope envelope;
     if (api->self->storage == EVENT_STORAGE_FAILED)
-        return "this node's disk does not keep what is written to it; use another node and replace the disk";
+        return "this node's disk has failed; use another node and replace the disk";
     if (api->self->storage == EVENT_STORAGE_FULL && !envelope_parse(record, &envelope) &&
-        (envelope.kind == ENVELOPE_DEFINITION || envelope.kind == ENVELOPE_EVENT || is_run_order(&envelope)))
-        return "this node's disk is full: it takes pauses and deletes, but no new definitions, no events and "
-               "no orders to run; free some space";
+        (envelope.kind == ENVELOPE_DEFINITION || envelope.kind == ENVELOPE_EVENT ||
+         is_run_request(&envelope)))
+        return "this node's disk is full: it accepts pauses and deletions, but no new definitions, events or "
+               "manual runs; free some space";
     return NULL;
 }
 
-static void take_one(struct api *api, struct answer *answer, struct bytes record)
+static void ingest_one(struct api *api, struct answer *answer, struct bytes record)
 {
     struct control_put *put = &answer->puts[answer->put_count++];
-    struct intake_note note = {.text = refuse_record(api, record)};
-    int outcome = note.text ? INTAKE_REFUSED : intake_record(api->intake, record, INTAKE_PERSON, &note);
+    struct intake_result note = {.text = refuse_record(api, record)};
+    int outcome = note.text ? INTAKE_REFUSED : intake_record(api->intake, record, INTAKE_CLIENT, &note);
     if (outcome == 0) {
         fleet_spread(api->fleet, &note.id, record, NULL);
         api_watch_record(api, record);
     }
-    // A person's does not wait for its signer, as a peer's does. What is known may be so since a moment ago,
-    // and not on disk yet.
+    // Unlike a peer's record, a client's record with an unknown signer is rejected rather than held back. An
+    // already known record may not be on disk yet, so the reply waits for pending writes.
     api->self->rejected += outcome == INTAKE_SIGNER_UNKNOWN;
     if (outcome == INTAKE_KNOWN)
         note.ticket = api->self->outbox.ticket;
@@ -67,8 +69,8 @@ void api_put(struct api *api, uint64_t client, const struct control_request *req
     answer->stage = ANSWER_STORING;
     answer->puts = base_alloc(request->record_count, sizeof *answer->puts);
     for (size_t i = 0; i < request->record_count; i++)
-        take_one(api, answer, request->records[i]);
-    intake_follow(api->intake);
+        ingest_one(api, answer, request->records[i]);
+    intake_apply_changes(api->intake);
     if (answer->follow || answer->ticket <= api->self->settled_ticket)
         api_put_done(api, answer);
 }
@@ -90,15 +92,15 @@ void api_put_done(struct api *api, struct answer *answer)
 
 // --- events ---
 
-// Signs an event with this node's own key and takes it. As emissions_take.
-static int emit(struct api *api, struct event_record *event, struct intake_note *note)
+// Signs an event with this node's key and ingests it. Returns the same values as emissions_add.
+static int emit(struct api *api, struct event_record *event, struct intake_result *note)
 {
     CLEANUP(buffer_deinit) struct buffer body = {0}, envelope = {0};
     random_fill(&api->self->random, event->random, sizeof event->random);
     event->stamp = stamp_next(&api->self->stamps, api->self->wall_ms);
     event_record_encode(event, &body);
     envelope_sign(&api->self->signer, ENVELOPE_EVENT, buffer_view(&body), &envelope);
-    int outcome = intake_record(api->intake, buffer_view(&envelope), INTAKE_PERSON, note);
+    int outcome = intake_record(api->intake, buffer_view(&envelope), INTAKE_CLIENT, note);
     if (outcome == 0)
         fleet_spread(api->fleet, &note->id, buffer_view(&envelope), NULL);
     return outcome;
@@ -107,12 +109,12 @@ static int emit(struct api *api, struct event_record *event, struct intake_note 
 static const char *refuse_event(const struct api *api)
 {
     if (answer_is_leaving(api->answers))
-        return "this node is leaving the fleet, so it emits nothing; use another node";
+        return "this node is leaving the fleet and cannot emit events; use another node";
     if (!clock_is_trusted(api->self))
-        return "this node's clock is not trusted, so it emits nothing; set the clock, or `katydid clock "
-               "trust`";
+        return "this node's clock is not trusted, so it cannot emit events; set the clock, or run `katydid "
+               "clock trust`";
     if (api->self->storage == EVENT_STORAGE_FAILED)
-        return "this node's disk does not keep what is written to it";
+        return "this node's disk has failed";
     return api->self->storage == EVENT_STORAGE_FULL ? "this node's disk is full; free some space" : NULL;
 }
 
@@ -128,9 +130,9 @@ static bool read_event(const struct control_request *request, struct event_recor
 void api_emit(struct api *api, uint64_t client, const struct control_request *request)
 {
     struct event_record event;
-    struct intake_note note = {.text = refuse_event(api)};
+    struct intake_result note = {.text = refuse_event(api)};
     if (!note.text && !read_event(request, &event))
-        note.text = "an event has a name and at most 4096 bytes of data";
+        note.text = "an event needs a valid name and at most 4096 bytes of data";
     int outcome = note.text ? INTAKE_REFUSED : emit(api, &event, &note);
     if (outcome != 0) {
         answer_last(api->answers, client, 1, "%s", note.text);

@@ -1,5 +1,5 @@
-// api_queue.c - what runs and waits on each node. A node speaks for itself alone, and unsigned: nothing is
-// decided by it.
+// api_queue.c - lists the running and queued runs of each node. Each node reports only its own queue,
+// unsigned, so the data is used for display only.
 #include "node/core/api/api.h"
 
 #include "node/core/client/answer.h"
@@ -16,7 +16,7 @@ struct listener {
     uint64_t client;
 };
 
-static void pass_on(void *context, struct control_reply *reply)
+static void forward_reply(void *context, struct control_reply *reply)
 {
     const struct listener *listener = context;
     answer_reply(listener->answers, listener->client, reply);
@@ -30,36 +30,38 @@ void api_queue(struct api *api, uint64_t client, const struct control_request *r
         return;
     struct answer *answer = answer_new(api->answers, client, request);
     if (!request->name_count || node_id_is_among(&api->self->id, nodes, request->name_count))
-        queue_view_tell(api->intake->schedule,
-                        &(struct queue_view){answer->job, answer->limit, pass_on, &listener});
+        queue_view_list(api->intake->schedule,
+                        &(struct queue_view){answer->job, answer->limit, forward_reply, &listener});
     answer->query = query_id_new(api->self, QUERY_API);
-    answer->deadline_ms = api->self->now_ms + ASK_PATIENCE_MS;
+    answer->deadline_ms = api->self->now_ms + ASK_TIMEOUT_MS;
     answer->waiting = ask_queues(api->intake, answer, nodes, request->name_count);
     if (!answer->waiting)
         api_queue_done(api, answer);
 }
 
-// The first is about the node, the others are turns; false: this one is not.
-static bool pass_told(struct listener *listener, struct bytes message, bool is_first, const char *node)
+// Forwards one reply from a peer. The first must be the node's summary and the rest queue entries; returns
+// false otherwise.
+static bool forward_peer_reply(struct listener *listener, struct bytes message, bool is_first,
+                               const char *node)
 {
     CLEANUP(arena_deinit) struct arena arena = {0};
-    struct control_reply told, reply = {.kind = is_first ? CONTROL_REPLY_QUEUE : CONTROL_REPLY_TURN};
-    bool is_right = !control_reply_decode(message, &arena, &told) && told.kind == reply.kind;
-    if (is_right) {
-        reply.is = told.is;
+    struct control_reply decoded, reply = {.kind = is_first ? CONTROL_REPLY_QUEUE : CONTROL_REPLY_TURN};
+    bool is_valid = !control_reply_decode(message, &arena, &decoded) && decoded.kind == reply.kind;
+    if (is_valid) {
+        reply.is = decoded.is;
         *(is_first ? &reply.is.queue.node : &reply.is.turn.node) = node;
-        pass_on(listener, &reply);
+        forward_reply(listener, &reply);
     }
-    return is_right;
+    return is_valid;
 }
 
-void api_queue_told(struct api *api, const struct answer *answer, const struct message_list *replies,
-                    const struct node_id *from)
+void api_queue_received(struct api *api, const struct answer *answer, const struct message_list *replies,
+                        const struct node_id *from)
 {
     struct listener listener = {api->answers, answer->client};
     size_t count = 0;
-    while (count < replies->count &&
-           pass_told(&listener, replies->items[count], count == 0, fleet_node_name(api->fleet, from)))
+    while (count < replies->count && forward_peer_reply(&listener, replies->items[count], count == 0,
+                                                        fleet_node_name(api->fleet, from)))
         count++;
     api->self->rejected += count < replies->count;
 }

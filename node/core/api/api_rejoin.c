@@ -10,7 +10,7 @@
 
 enum {
     ANSWER_REJOIN_POLL_MS = 250,
-    ANSWER_REJOIN_MS = 8000, // until it is said that nobody answers
+    ANSWER_REJOIN_MS = 8000, // time to wait before reporting that no node responded
 };
 
 void api_rejoin(struct api *api, uint64_t client, const struct control_request *request)
@@ -23,19 +23,19 @@ void api_rejoin(struct api *api, uint64_t client, const struct control_request *
             discovery->wanted_count++;
     }
     if (!discovery->wanted_count) {
-        answer_last(api->answers, client, 1, "that is no address at which a single machine can be reached");
+        answer_last(api->answers, client, 1, "the address is not a valid unicast address with a port");
         return;
     }
     for (size_t i = 0; i < discovery->wanted_count; i++)
-        gossip_add_seed(api->fleet->gossip, &discovery->wanted[i]); // tried later too
+        gossip_add_seed(api->fleet->gossip, &discovery->wanted[i]); // seeds are also retried later
     struct answer *answer = answer_new(api->answers, client, request);
     answer->stage = ANSWER_REJOINING;
     answer->deadline_ms = api->self->now_ms + ANSWER_REJOIN_MS;
     answer->poll_ms = api->self->now_ms;
 }
 
-// Who answers at one of the places; NULL: nobody yet.
-static const struct members_node *find_met(const struct api *api)
+// Returns a live member reached at one of the requested addresses, or NULL if there is none yet.
+static const struct members_node *find_reached(const struct api *api)
 {
     const struct members *members = gossip_members(api->fleet->gossip);
     for (size_t i = 0; i < members->count; i++) {
@@ -48,32 +48,31 @@ static const struct members_node *find_met(const struct api *api)
     return NULL;
 }
 
-static void say_met(struct api *api, struct answer *answer, const struct members_node *node)
+static void reply_outcome(struct api *api, struct answer *answer, const struct members_node *node)
 {
     struct control_status status = {0};
     char text[ADDRESS_TEXT_ROOM];
     fleet_count_members(api->fleet, &status);
     address_print(node ? &node->reached : &api->net->discovery.wanted[0], text);
     if (node)
-        answer_close(api->answers, answer, 0, "node %s answers at %s; %u of %u members are there",
+        answer_close(api->answers, answer, 0, "node %s answers at %s; %u of %u members are online",
                      fleet_node_name(api->fleet, &node->id), text, status.members_alive,
                      status.members_alive + status.members_suspect + status.members_dead);
     else
-        answer_close(
-            api->answers, answer, 1,
-            "no node of this fleet answers at %s: does its agent run, and do UDP and TCP of that port get "
-            "through, both ways?",
-            text);
+        answer_close(api->answers, answer, 1,
+                     "no node of this fleet answers at %s; check that its agent is running and that the port "
+                     "is open for UDP and TCP in both directions",
+                     text);
 }
 
 void api_rejoin_more(struct api *api, struct answer *answer)
 {
-    const struct members_node *met = find_met(api);
-    if (met || api->self->now_ms >= answer->deadline_ms) {
-        say_met(api, answer, met);
+    const struct members_node *reached = find_reached(api);
+    if (reached || api->self->now_ms >= answer->deadline_ms) {
+        reply_outcome(api, answer, reached);
         return;
     }
     for (size_t i = 0; i < api->net->discovery.wanted_count; i++)
-        discovery_call(api->net, &api->net->discovery.wanted[i]);
+        discovery_beacon(api->net, &api->net->discovery.wanted[i]);
     answer->poll_ms = api->self->now_ms + ANSWER_REJOIN_POLL_MS;
 }

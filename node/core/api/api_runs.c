@@ -23,11 +23,12 @@
 enum {
     ANSWER_RUNS_LIMIT_DEFAULT = 20,
     ANSWER_RUNS_LIMIT_MAX = 10000,
-    ANSWER_DOUBLES_AMONG_MIN = 2000, // due times; no node knows alone which of them ran twice
-    ANSWER_SETTLED_MS = 60000,       // until then the next owner sees to what an expelled one had claimed
+    // Minimum due times searched for duplicates, which no single node can detect
+    DUPLICATE_SEARCH_MIN = 2000,
+    ANSWER_SETTLED_MS = 60000, // time the next owner has to resolve an expelled node's claims
 };
 
-// What runs here now is not on disk yet.
+// Adds the state of runs in progress, here or on peers, which is not on disk yet.
 static void add_live(struct api *api, const struct answer *answer, struct history_due *due)
 {
     for (size_t i = 0; i < due->run_count; i++) {
@@ -46,7 +47,7 @@ static void add_live(struct api *api, const struct answer *answer, struct histor
     }
 }
 
-// The job, while its schedule is still the one that the due time is of.
+// Returns the job of this due time, or NULL if the job was deleted or its schedule has changed.
 static const struct job *find_job(const struct api *api, const struct history_due *due)
 {
     const struct job *job = jobs_find(api->jobs, due->job);
@@ -56,14 +57,14 @@ static const struct job *find_job(const struct api *api, const struct history_du
                : NULL;
 }
 
-// The trigger as it was when the due time was decided; NULL: it is not known any more.
+// Returns the compiled trigger that produced the due time, or NULL if it no longer exists.
 static const struct due *find_trigger(const void *api, const struct history_due *due)
 {
     const struct job *job = find_job(api, due);
     return job && due->key.trigger < job->trigger_count ? job->triggers[due->key.trigger].compiled : NULL;
 }
 
-// The distance of the due times of a stretch; 0 where they are not evenly spaced.
+// Returns the interval between the due times of a range, or 0 if they are not evenly spaced.
 static uint64_t step_ms(const struct api *api, const struct history_due *due)
 {
     if (due->count <= 1 || !find_trigger(api, due))
@@ -73,8 +74,9 @@ static uint64_t step_ms(const struct api *api, const struct history_due *due)
     return trigger->kind == DEFINITION_EVERY ? trigger->period_ms : 0;
 }
 
-// What the trigger says, where the schedule is still the one it was.
-static void tell_trigger(const struct api *api, const struct history_due *due, char text[TRIGGER_TEXT_SIZE])
+// Writes the trigger's description to `text`, or "" if the schedule has changed since.
+static void describe_trigger(const struct api *api, const struct history_due *due,
+                             char text[TRIGGER_TEXT_SIZE])
 {
     const struct job *job = find_job(api, due);
     const struct definition *definition = job ? jobs_definition(api->jobs, job) : NULL;
@@ -92,7 +94,8 @@ static const char *open_reason(const struct history_run *run)
     return REASON_CONST(CLAIMED);
 }
 
-// As the job is defined now: jitter is no part of a schedule.
+// Returns the start delay due to jitter. Uses the current definition, because jitter is not versioned with
+// the schedule.
 static uint64_t jitter_ms(const struct api *api, const struct history_due *due)
 {
     const struct job *job = due->key.due_ms ? find_job(api, due) : NULL;
@@ -100,7 +103,8 @@ static uint64_t jitter_ms(const struct api *api, const struct history_due *due)
                : 0;
 }
 
-// Its owner claims anew what it knows to be open. Who became owner later never believed the claim.
+// Returns true if an open run can never finish because its executor was expelled. An owner that knew of the
+// claim would have retried by now; later owners ignore the claim.
 static bool is_lost_for_good(const struct api *api, const struct history_due *due,
                              const struct history_run *run)
 {
@@ -115,8 +119,8 @@ static bool is_total_limit(const char *reason)
            reason_code(reason) == REASON_LATE_BEYOND_TOTAL_LIMIT;
 }
 
-// An attempt that failed outweighs a later one that the total limit ended or kept from beginning, and yet
-// that is why it is over. "": it was not the total limit.
+// Returns the reason if the total time limit ended the retries, otherwise "". The row shows the earlier
+// failed attempt, so the limit would not be visible without this.
 static const char *limit_reason(const struct history_due *due)
 {
     for (size_t i = 0; i < due->run_count; i++)
@@ -125,35 +129,38 @@ static const char *limit_reason(const struct history_due *due)
     return is_total_limit(due->reason) ? due->reason : "";
 }
 
-// A rollout that stopped has failed until it is resumed; then parts are claimed again. No other whole is
-// taken up after its end, whatever was claimed of it beyond a cut (ledger/retry.c).
-static bool goes_on(const struct api *api, const struct history_due *whole, const struct history_run *run)
+// Returns true if a failed rolling run was resumed, meaning that tasks were claimed after it ended. Other
+// fan-out runs never resume, even if tasks were claimed across a partition (ledger/retry.c).
+static bool was_resumed(const struct api *api, const struct history_due *fanout,
+                        const struct history_run *run)
 {
-    const struct job *job = jobs_find(api->jobs, whole->job);
-    if (!job || job->spec.fanout_kind != PARTS_ROLLING || whole->verdict != LEDGER_OPEN ||
-        run->status == LEDGER_OK || !history_has_open_attempt(whole))
+    const struct job *job = jobs_find(api->jobs, fanout->job);
+    if (!job || job->spec.fanout_kind != PARTS_ROLLING || fanout->verdict != LEDGER_OPEN ||
+        run->status == LEDGER_OK || !history_has_open_attempt(fanout))
         return false;
-    for (const struct history_due *part = whole + 1; part <= whole + whole->part_count; part++)
+    for (const struct history_due *part = fanout + 1; part <= fanout + fanout->task_count; part++)
         if (part->run_count && part->runs[part->run_count - 1].claimed_ms > run->ended_ms)
             return true;
     return false;
 }
 
-// It ran nowhere, from the start of its first part on, and said what they said.
-static void tell_whole(const struct api *api, const struct history_due *whole, const struct history_run *run,
-                       struct control_run *row)
+// Completes the row of a fan-out run from its tasks: no node, the earliest start time and the total output
+// size.
+static void fill_fanout_row(const struct api *api, const struct history_due *fanout,
+                            const struct history_run *run, struct control_run *row)
 {
-    row->part_count = (uint32_t)whole->part_count;
+    row->part_count = (uint32_t)fanout->task_count;
     row->node = "";
     row->exit_code = -1;
     row->started_ms = 0;
-    for (const struct history_due *part = whole + 1; part <= whole + whole->part_count; part++)
-        for (const struct history_run *of = part->runs; of < part->runs + part->run_count; of++) {
-            if (of->started_ms && (!row->started_ms || of->started_ms < row->started_ms))
-                row->started_ms = of->started_ms;
-            row->output_bytes += of->output_bytes;
+    for (const struct history_due *task = fanout + 1; task <= fanout + fanout->task_count; task++)
+        for (const struct history_run *attempt = task->runs; attempt < task->runs + task->run_count;
+             attempt++) {
+            if (attempt->started_ms && (!row->started_ms || attempt->started_ms < row->started_ms))
+                row->started_ms = attempt->started_ms;
+            row->output_bytes += attempt->output_bytes;
         }
-    if (row->status != LEDGER_OPEN && !goes_on(api, whole, run))
+    if (row->status != LEDGER_OPEN && !was_resumed(api, fanout, run))
         return;
     row->status = LEDGER_OPEN;
     row->ended_ms = 0;
@@ -163,7 +170,7 @@ static void tell_whole(const struct api *api, const struct history_due *whole, c
 struct control_run api_run_row(struct api *api, const struct history_due *due,
                                char trigger_text[TRIGGER_TEXT_SIZE])
 {
-    tell_trigger(api, due, trigger_text);
+    describe_trigger(api, due, trigger_text);
     const struct history_run *run = history_deciding_run(due);
     struct control_run row = {.job = due->job,
                               .due_ms = history_time_ms(due),
@@ -175,17 +182,17 @@ struct control_run api_run_row(struct api *api, const struct history_due *due,
                               .trigger = due->key.trigger,
                               .trigger_text = trigger_text,
                               .cause = due->key.cause,
-                              .is_part = due->is_part,
+                              .is_part = due->is_task,
                               .part_number = parts_place_of(&due->key.target).number,
                               .part_text = "",
                               .owner = "",
                               .node = "",
                               .reason = due->reason ? due->reason : "",
                               .exit_code = -1,
-                              .duplicate_count = due->part_count ? 0 : (uint32_t)history_duplicate_count(due),
+                              .duplicate_count = due->task_count ? 0 : (uint32_t)history_duplicate_count(due),
                               .copies = history_copy_count(due)};
     if (!run) {
-        row.owner = fleet_node_name(api->fleet, &due->judge);
+        row.owner = fleet_node_name(api->fleet, &due->skipped_by);
         return row;
     }
     row.has_run = true;
@@ -209,8 +216,8 @@ struct control_run api_run_row(struct api *api, const struct history_due *due,
         row.reason = run->reason;
     if (row.status == LEDGER_FAILED && !row.reason[0])
         row.reason = limit_reason(due);
-    if (due->part_count)
-        tell_whole(api, due, run, &row);
+    if (due->task_count)
+        fill_fanout_row(api, due, run, &row);
     return row;
 }
 
@@ -222,7 +229,7 @@ static void reply_row(struct api *api, const struct answer *answer, const struct
 
 enum { PART_TEXT_ROOM = NAME_ROOM + 16 };
 
-static void name_part(const struct api *api, const struct history_due *due, char text[PART_TEXT_ROOM])
+static void name_task(const struct api *api, const struct history_due *due, char text[PART_TEXT_ROOM])
 {
     const struct parts_place place = parts_place_of(&due->key.target);
     const struct job *job = jobs_find(api->jobs, due->job);
@@ -232,7 +239,7 @@ static void name_part(const struct api *api, const struct history_due *due, char
         snprintf(text, PART_TEXT_ROOM, "%s %u/%u",
                  definition && definition->parts.kind == PARTS_SHARDS ? "shard" : "part", place.number,
                  place.count);
-    else if (due->is_part)
+    else if (due->is_task)
         snprintf(text, PART_TEXT_ROOM, "node %s", fleet_node_name(api->fleet, &due->key.target));
 }
 
@@ -240,19 +247,20 @@ static void reply_due(struct api *api, const struct answer *answer, const struct
 {
     char trigger[TRIGGER_TEXT_SIZE], part[PART_TEXT_ROOM];
     struct control_run row = api_run_row(api, due, trigger);
-    name_part(api, due, part);
+    name_task(api, due, part);
     row.part_text = part;
     reply_row(api, answer, &row);
 }
 
-void api_reply_parts(struct api *api, const struct answer *answer, const struct history_due *whole)
+void api_reply_tasks(struct api *api, const struct answer *answer, const struct history_due *fanout)
 {
-    for (const struct history_due *part = whole + 1; part <= whole + whole->part_count; part++)
+    for (const struct history_due *part = fanout + 1; part <= fanout + fanout->task_count; part++)
         if (!answer->failed || history_status(part) != LEDGER_OK)
             reply_due(api, answer, part);
 }
 
-// Every attempt of a due time that ran more than once; the first is what the others double.
+// Sends every attempt of a due time that ran more than once. Later attempts are marked as duplicates of the
+// first.
 static void reply_duplicates(struct api *api, const struct answer *answer, const struct history_due *due)
 {
     const struct history_run *first = NULL;
@@ -265,9 +273,9 @@ static void reply_duplicates(struct api *api, const struct answer *answer, const
         alone.run_count = 1;
         char trigger[TRIGGER_TEXT_SIZE], part[PART_TEXT_ROOM];
         struct control_run row = api_run_row(api, &alone, trigger);
-        name_part(api, due, part);
+        name_task(api, due, part);
         row.part_text = part;
-        row.is_part = false; // its whole is not told
+        row.is_part = false; // the fan-out run's own row is not sent
         row.is_duplicate = first != NULL;
         if (first)
             row.duplicate_of = first->run;
@@ -294,34 +302,35 @@ void api_runs(struct api *api, uint64_t client, const struct control_request *re
     struct effect_query query = {.kind = request->run[0] ? EFFECT_QUERY_RUN : EFFECT_QUERY_RUNS,
                                  .job = answer->job,
                                  .since_ms = request->since_ms,
-                                 .until_ms = api->self->wall_ms, // claims lie ahead; they are no history yet
+                                 // Claims for future due times are not history yet
+                                 .until_ms = api->self->wall_ms,
                                  .limit = MIN_OF(answer->limit, (uint32_t)ANSWER_RUNS_LIMIT_MAX),
                                  .failed = request->failed};
     if (request->duplicates)
-        query.limit = MAX_OF(query.limit, (uint32_t)ANSWER_DOUBLES_AMONG_MIN);
+        query.limit = MAX_OF(query.limit, (uint32_t)DUPLICATE_SEARCH_MIN);
     snprintf(query.run_prefix, sizeof query.run_prefix, "%s", request->run);
     ask_fleet(api->intake, answer, &query);
 }
 
-// A due time is for each node or for any, as its schedule says. What a liar claims of the other kind nobody
-// closes (intake/learn.c), and it would be told as the whole of the real ones.
-static bool can_be(const void *api, const struct history_due *due)
+// Returns false if the entry's target contradicts the job's schedule (per-node or any node). Only a malicious
+// node writes such claims; they stay open (intake/learn.c) and would be shown as a fan-out run.
+static bool is_plausible(const void *api, const struct history_due *due)
 {
     const struct job *job = due->key.trigger != OCCURRENCE_ORDER ? find_job(api, due) : NULL;
-    bool is_for_any = node_id_is_zero(&due->key.target) || jobs_is_part(job, &due->key.target);
+    bool is_for_any = node_id_is_zero(&due->key.target) || jobs_is_task(job, &due->key.target);
     return !job || !hash_is_zero(&due->key.cause) || job->spec.is_per_node != is_for_any;
 }
 
-void api_part_history(const struct api *api, struct answer *answer)
+void api_split_history(const struct api *api, struct answer *answer)
 {
-    history_keep(&answer->gather, can_be, api);
-    history_part(&answer->gather, find_trigger, api);
+    history_keep(&answer->gather, is_plausible, api);
+    history_split(&answer->gather, find_trigger, api);
 }
 
 void api_clip_history(const struct api *api, struct history *gather, int64_t after_ms, int64_t until_ms)
 {
-    history_keep(gather, can_be, api);
-    history_part(gather, find_trigger, api);
+    history_keep(gather, is_plausible, api);
+    history_split(gather, find_trigger, api);
     history_clip(gather, find_trigger, api, after_ms, until_ms);
 }
 
@@ -332,29 +341,30 @@ void api_sort_history(struct api *api, const struct answer *answer, struct histo
     history_sort(gather);
 }
 
-// No command runs for a whole, so it never runs twice; its parts may.
-static bool is_asked_for(struct api *api, const struct answer *answer, const struct history_due *due)
+// Returns true if the entry passes the client's filters. A fan-out run executes no command, so only its tasks
+// can be duplicates.
+static bool passes_filter(struct api *api, const struct answer *answer, const struct history_due *due)
 {
     char trigger[TRIGGER_TEXT_SIZE];
     if (history_time_ms(due) > api->self->wall_ms)
         return false;
-    if (answer->duplicates ? due->part_count || !history_duplicate_count(due) : due->is_part)
+    if (answer->duplicates ? due->task_count || !history_duplicate_count(due) : due->is_task)
         return false;
     if (!answer->failed)
         return true;
-    enum ledger_status status = due->part_count ? api_run_row(api, due, trigger).status : history_status(due);
+    enum ledger_status status = due->task_count ? api_run_row(api, due, trigger).status : history_status(due);
     return ledger_status_is(status, LEDGER_IS_UNSUCCESSFUL);
 }
 
 bool api_reply_if_asked(struct api *api, const struct answer *answer, const struct history_due *due)
 {
-    if (!is_asked_for(api, answer, due))
+    if (!passes_filter(api, answer, due))
         return false;
     if (answer->duplicates) {
         reply_duplicates(api, answer, due);
     } else {
         reply_due(api, answer, due);
-        api_reply_parts(api, answer, due);
+        api_reply_tasks(api, answer, due);
     }
     return true;
 }
@@ -365,10 +375,10 @@ void api_runs_done(struct api *api, struct answer *answer)
         api_window_done(api, answer);
         return;
     }
-    api_part_history(api, answer);
+    api_split_history(api, answer);
     api_sort_history(api, answer, &answer->gather);
     if (!answer->run_prefix[0])
-        history_join(&answer->gather, find_trigger, api);
+        history_merge(&answer->gather, find_trigger, api);
     history_sort(&answer->gather);
     size_t shown = 0;
     for (size_t i = 0; i < answer->gather.count && shown < answer->limit; i++)
@@ -380,39 +390,40 @@ void api_wait(struct api *api, uint64_t client, const struct control_request *re
 {
     struct hash cause;
     if (!hex_decode(request->run, cause.b, sizeof cause.b)) {
-        answer_last(api->answers, client, 2, "an order's id has 64 hexadecimal digits");
+        answer_last(api->answers, client, 2, "a run request id must be 64 hexadecimal digits");
         return;
     }
     struct answer *answer = answer_new(api->answers, client, request);
     answer->cause = cause;
-    api_look_again(api, answer);
+    api_wait_poll(api, answer);
 }
 
 enum {
     ANSWER_WAIT_POLL_MS = 500,
     ANSWER_WAIT_CLAIM_MS = 5000,
-    ANSWER_WAIT_EACH_MS = 10000,    // a node that has not taken an order up by then is not going to
-    ANSWER_WAIT_LONGEST_MS = 15000, // after the order's time nobody starts it; the word of that comes sooner
+    ANSWER_WAIT_EACH_MS = 10000,    // per-node jobs: how long to wait for each node to accept the request
+    ANSWER_WAIT_LONGEST_MS = 15000, // how long to wait for any record after the request has expired
 };
 
-// Nobody took the order up, and nobody who is here says so.
-static bool is_given_up(const struct api *api, const struct answer *answer, const struct history_due *due)
+// Returns true if the run request has expired without any node recording a claim or skip for it.
+static bool has_expired(const struct api *api, const struct answer *answer, const struct history_due *due)
 {
     const struct table_order *row = table_find_order(&api->self->table, &(struct record_id){answer->cause});
     return !due && row && api->self->wall_ms - row->order.not_after_ms > ANSWER_WAIT_LONGEST_MS;
 }
 
-// An attempt that ended on another node may be heard of here before its owner has claimed the next.
-static bool is_to_be_claimed(const struct api *api, const struct definition *definition,
-                             const struct history_due *due)
+// Returns true if a retry is expected but not yet claimed. A remote attempt's result can arrive before the
+// owner's next claim.
+static bool is_retry_expected(const struct api *api, const struct definition *definition,
+                              const struct history_due *due)
 {
     const struct history_run *last = due->run_count ? &due->runs[due->run_count - 1] : NULL;
     return definition && last && retry_is_wanted(definition, last->attempt, last->status, last->ended_ms) &&
            llabs(api->self->wall_ms - last->ended_ms) < ANSWER_WAIT_CLAIM_MS;
 }
 
-// A failure may be tried again. The next attempt of a rollout that stopped waits for a person, and so is not
-// waited for; parts may be heard of before their whole.
+// Returns true if the outcome is final, with no retry to come. A stopped rollout counts as final, since it
+// needs an operator. A task seen before its fan-out run does not.
 static bool is_settled(struct api *api, const struct history_due *due)
 {
     const struct job *job = jobs_find(api->jobs, due->job);
@@ -420,10 +431,10 @@ static bool is_settled(struct api *api, const struct history_due *due)
     enum ledger_status status = history_status(due);
     if (status == LEDGER_OPEN || (definition && definition->parts.kind && !node_id_is_zero(&due->key.target)))
         return false;
-    if (due->part_count)
-        return !goes_on(api, due, history_deciding_run(due));
+    if (due->task_count)
+        return !was_resumed(api, due, history_deciding_run(due));
     return status == LEDGER_OK || due->verdict != LEDGER_OPEN ||
-           !(history_has_open_attempt(due) || is_to_be_claimed(api, definition, due));
+           !(history_has_open_attempt(due) || is_retry_expected(api, definition, due));
 }
 
 static bool has_due_of(const struct history *gather, const struct node_id *node)
@@ -431,7 +442,7 @@ static bool has_due_of(const struct history *gather, const struct node_id *node)
     return FIND_BY(gather->items, gather->count, key.target, node) != NULL;
 }
 
-// Is some node that the order is for yet to say that it has taken it up?
+// Returns true if a target node of the run request has yet to record a claim or skip for it.
 static bool awaits_node(const struct api *api, const struct answer *answer, const struct job *job)
 {
     const struct table_order *row = table_find_order(&api->self->table, &(struct record_id){answer->cause});
@@ -445,8 +456,8 @@ static bool awaits_node(const struct api *api, const struct answer *answer, cons
     return false;
 }
 
-// How many due times the order has come to: one, or one of each node. 0: there is more to wait for. Of a node
-// that is gone no end is to be heard.
+// Returns the number of finished occurrences of the run request (one, or one per node), or 0 while any is
+// pending. Dead nodes are not waited for.
 static size_t count_ended(struct api *api, const struct answer *answer)
 {
     const struct history *gather = &answer->gather;
@@ -459,14 +470,15 @@ static size_t count_ended(struct api *api, const struct answer *answer)
     return awaits_node(api, answer, job) ? 0 : gather->count;
 }
 
-// Answers when the order's runs are settled; keeps waiting otherwise.
+// Replies if all runs of the request have finished; otherwise schedules another poll.
 void api_wait_done(struct api *api, struct answer *answer)
 {
     history_sort(&answer->gather);
     const struct history_due *dues = answer->gather.count ? answer->gather.items : NULL;
-    if (is_given_up(api, answer, dues)) {
+    if (has_expired(api, answer, dues)) {
         answer_close(api->answers, answer, 1,
-                     "no node took it up in the time it was given; `katydid members` shows who is away");
+                     "no node started the run before the request expired; `katydid members` shows which "
+                     "nodes are offline");
         return;
     }
     size_t count = count_ended(api, answer);
@@ -479,13 +491,13 @@ void api_wait_done(struct api *api, struct answer *answer)
     bool is_ok = true;
     for (size_t i = 0; i < count; i++) {
         reply_due(api, answer, &dues[i]);
-        api_reply_parts(api, answer, &dues[i]);
+        api_reply_tasks(api, answer, &dues[i]);
         is_ok &= history_status(&dues[i]) == LEDGER_OK;
     }
     answer_close(api->answers, answer, is_ok ? 0 : 1, "%s", "");
 }
 
-void api_look_again(struct api *api, struct answer *answer)
+void api_wait_poll(struct api *api, struct answer *answer)
 {
     struct effect_query query = {.kind = EFFECT_QUERY_CAUSE, .job = "", .cause = answer->cause, .limit = 1};
     answer->stage = ANSWER_GATHERING;

@@ -26,7 +26,7 @@ static void reply_with_id(struct api *api, uint64_t client, const struct record_
     api_reply_record(api, client, buffer_view(&record));
 }
 
-// Orders are over soon, so none of them stays.
+// Sends the live job records signed by `signer`. Run requests are left out, since they expire quickly.
 static void reply_jobs(struct api *api, uint64_t client, const struct node_id *signer)
 {
     for (struct table_job *job = NULL; (job = table_next_job(&api->self->table, job));)
@@ -37,7 +37,8 @@ static void reply_jobs(struct api *api, uint64_t client, const struct node_id *s
         }
 }
 
-// An invite stays for those who came in by it; one that nobody used goes.
+// Sends the node records signed by `signer`, and its invites with the records of the nodes that used them.
+// Unused invites are left out.
 static void reply_nodes(struct api *api, uint64_t client, const struct node_id *signer)
 {
     for (const struct directory_node *node = NULL; (node = directory_next(&api->self->directory, node));)
@@ -55,7 +56,7 @@ void api_signed(struct api *api, uint64_t client, const struct control_request *
 {
     struct node_id signer;
     if (!hex_decode(request->run, signer.b, sizeof signer.b)) {
-        answer_last(api->answers, client, 1, "that is no id of a signer");
+        answer_last(api->answers, client, 1, "invalid signer id");
         return;
     }
     reply_jobs(api, client, &signer);
@@ -82,7 +83,7 @@ void api_authority(struct api *api, uint64_t client, const struct control_reques
     struct record_id id;
     for (const struct directory_node *node = NULL; (node = directory_next(&api->self->directory, node));)
         directory_prove(&api->self->directory, &node->id, &proof);
-    while (record_queue_take(&proof, &id))
+    while (record_queue_pop(&proof, &id))
         api_reply_record(api, client,
                          directory_record_bytes(directory_find_record(&api->self->directory, &id)));
     answer_last(api->answers, client, 0, "%s", "");

@@ -47,7 +47,7 @@ void api_status_done(struct api *api, struct answer *answer)
         address_print(&api->self->addresses[i], listen_text[i]);
         listen[i] = listen_text[i];
     }
-    problems_find(api, answer->deadline_ms - ASK_PATIENCE_MS, &problems);
+    problems_find(api, answer->deadline_ms - ASK_TIMEOUT_MS, &problems);
     struct authority_log_head head = authority_log_get_head(&api->self->authority);
     struct control_reply reply = {.kind = CONTROL_REPLY_STATUS};
     reply.is.status = (struct control_status){
@@ -57,13 +57,13 @@ void api_status_done(struct api *api, struct answer *answer)
         .fleet_name = api->self->authority.genesis.name,
         .version = api->self->version,
         .stamp = api->self->stamps.last,
-        .wall_ms = api->self->clock.shown_ms,
+        .wall_ms = api->self->clock.system_ms,
         .authority_number = head.number,
         .authority_head = head.id.hash,
         .takes_work = fleet_takes_work(api->fleet),
         .drained = api->self->drained,
         .isolated = fleet_is_isolated(api->fleet),
-        .is_copy = api->fleet->twin.is_aside,
+        .is_clone = api->fleet->twin.is_passive,
         .clock_trusted = clock_is_trusted(api->self),
         .clock_reason = api->self->clock.reason,
         .clock_error_ms = clock_error_ms(api->self),
@@ -83,7 +83,7 @@ void api_status_done(struct api *api, struct answer *answer)
         .repair_bytes = api->net->sync.repair_bytes,
         .records = (uint32_t)api->self->table.records.count,
     };
-    if (!answer->local) // as every command that signs asks first: it reads the whole table
+    if (!answer->local) // the digest reads the whole table; skip it for the status check before signing
         reply.is.status.table_digest = table_digest(&api->self->table);
     fleet_count_members(api->fleet, &reply.is.status);
     count_jobs(api, &reply.is.status);
@@ -99,7 +99,7 @@ void api_member_reply(struct api *api, uint64_t client, const struct directory_n
     fleet_show_member(api->fleet, node, &reply.is.member, address);
     if (member && member->copy.ip_size && members_is_live(member))
         address_print(&member->copy, copy);
-    reply.is.member.copy_address = copy;
+    reply.is.member.clone_address = copy;
     answer_reply(api->answers, client, &reply);
 }
 
@@ -108,15 +108,15 @@ void api_members(struct api *api, uint64_t client, const struct control_request 
     (void)request;
     for (const struct directory_node *node = NULL; (node = directory_next(&api->self->directory, node));) {
         if (node->is_revoked && !node_id_equal(&node->id, &api->self->id))
-            continue; // no member any more
-        if (fleet_is_history(api->fleet, node))
+            continue; // expelled nodes are not listed
+        if (fleet_is_obsolete(api->fleet, node))
             continue;
         api_member_reply(api, client, node);
     }
     answer_last(api->answers, client, 0, "%s", "");
 }
 
-// Answered when it is durable: whoever vouched need not do so again after a power cut.
+// Sets or clears the operator's override that trusts this clock. Replies once the change is durable.
 void api_clock_trust(struct api *api, uint64_t client, const struct control_request *request)
 {
     struct answer *answer = answer_new(api->answers, client, request);
@@ -133,9 +133,9 @@ void api_clock_trusted(struct api *api, struct answer *answer)
     else if (api->self->clock.vouched_ms)
         answer_close(
             api->answers, answer, 0,
-            "the clock of %s is trusted as it is; from now on only the clocks of others speak against it",
+            "the clock of %s is now trusted; only disagreement with other nodes' clocks can change that",
             name);
     else
-        answer_close(api->answers, answer, 0, "the clock of %s is judged by all that is known of it again",
+        answer_close(api->answers, answer, 0, "the clock of %s is subject to all the usual checks again",
                      name);
 }

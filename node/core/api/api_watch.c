@@ -1,8 +1,9 @@
-// api_watch.c - tells those who watch what happens, as it happens, anywhere in the fleet.
+// api_watch.c - streams live events from the whole fleet to subscribed clients.
 //
-// Members and jobs change in this node's own tables. Runs do not: so while somebody watches, each other node
-// is asked to tell of its own (client/watch.h), under a lease that lapses if this one dies. A node speaks for
-// itself alone, and unsigned: nothing is decided by it.
+// Changes to members and jobs are visible in this node's own tables, but runs are not. While a client is
+// subscribed, this node therefore subscribes to the runs of every peer (client/watch.h), under a lease that
+// expires if this node dies. Each peer reports only its own runs, unsigned, so the data is used for display
+// only.
 #include "node/core/api/api.h"
 
 #include "crdt/directory.h"
@@ -16,7 +17,7 @@
 #include "proto/message.h"
 #include "proto/sorted.h"
 
-// The next who watches here, from *at on. 0: there is none.
+// Returns the next subscribed client from index *at on, or 0 if there is none.
 static uint64_t next_client(const struct api *api, size_t *at)
 {
     while (*at < api->answers->count) {
@@ -27,7 +28,7 @@ static uint64_t next_client(const struct api *api, size_t *at)
     return 0;
 }
 
-static void tell_all(struct api *api, struct control_reply reply)
+static void broadcast(struct api *api, struct control_reply reply)
 {
     size_t at = 0;
     for (uint64_t client; (client = next_client(api, &at));)
@@ -37,12 +38,12 @@ static void tell_all(struct api *api, struct control_reply reply)
 static struct control_reply watch_reply(const struct api *api, uint64_t left_out_count)
 {
     return (struct control_reply){.kind = CONTROL_REPLY_WATCH,
-                                  .is.watch = {api->self->clock.shown_ms, left_out_count}};
+                                  .is.watch = {api->self->clock.system_ms, left_out_count}};
 }
 
-// --- members, and what they are asked ---
+// --- member changes and peer subscriptions ---
 
-static void ask_member(struct api *api, const struct node_id *id, uint32_t lease_ms)
+static void send_lease(struct api *api, const struct node_id *id, uint32_t lease_ms)
 {
     CLEANUP(buffer_deinit) struct buffer body = {0};
     if (node_id_equal(id, &api->self->id) || !fleet_is_counted(api->fleet, id))
@@ -51,16 +52,17 @@ static void ask_member(struct api *api, const struct node_id *id, uint32_t lease
     (void)links_send(api->net, id, MESSAGE_WATCH, buffer_view(&body));
 }
 
-static void ask_members(struct api *api, uint32_t lease_ms)
+static void send_leases(struct api *api, uint32_t lease_ms)
 {
     struct watch *watch = &api->answers->watch;
     for (size_t i = 0; i < watch->member_count; i++)
-        ask_member(api, &watch->members[i].id, lease_ms);
+        send_lease(api, &watch->members[i].id, lease_ms);
     watch->renew_ms = api->self->now_ms + WATCH_RENEW_MS;
 }
 
-// Of what is worth a word; not of clock offsets and silences, which change all the time.
-static uint64_t print_of(const struct api *api, const struct directory_node *node)
+// Returns a fingerprint of the member state worth reporting. Clock offsets and last-heard times are left out,
+// as they change constantly.
+static uint64_t fingerprint_of(const struct api *api, const struct directory_node *node)
 {
     static const uint8_t key[16];
     const struct members_node *member = gossip_find(api->fleet->gossip, &node->id);
@@ -83,9 +85,9 @@ static bool has_changed(struct watch *watch, const struct node_id *id, uint64_t 
     size_t at;
     if (!sorted_find(SORTED(watch->members, watch->member_count, sorted_by_node), id, &at))
         SORTED_INSERT(watch->members, watch->member_count, watch->member_capacity, at)->id = *id;
-    else if (watch->members[at].print == print)
+    else if (watch->members[at].fingerprint == print)
         return false;
-    watch->members[at].print = print;
+    watch->members[at].fingerprint = print;
     return true;
 }
 
@@ -94,17 +96,17 @@ static uint64_t count_changes(const struct api *api)
     return gossip_members(api->fleet->gossip)->change_count + api->self->directory.generation;
 }
 
-// One that has changed may be a new process, which knows of no lease.
-static void look_at_members(struct api *api, bool is_first)
+// Reports changed members to the clients and renews their leases, since a restarted peer has lost its lease.
+static void report_members(struct api *api, bool is_first)
 {
     api->answers->watch.member_changes = count_changes(api);
     for (const struct directory_node *node = NULL; (node = directory_next(&api->self->directory, node));) {
         size_t at = 0;
-        if (!has_changed(&api->answers->watch, &node->id, print_of(api, node)) || is_first)
+        if (!has_changed(&api->answers->watch, &node->id, fingerprint_of(api, node)) || is_first)
             continue;
         for (uint64_t client; (client = next_client(api, &at));)
             api_member_reply(api, client, node);
-        ask_member(api, &node->id, WATCH_LEASE_MS);
+        send_lease(api, &node->id, WATCH_LEASE_MS);
     }
 }
 
@@ -116,44 +118,44 @@ void api_watch(struct api *api, uint64_t client, const struct control_request *r
     if (api->answers->watch.is_watched)
         return;
     api->answers->watch.is_watched = true;
-    look_at_members(api, true);
-    ask_members(api, WATCH_LEASE_MS);
+    report_members(api, true);
+    send_leases(api, WATCH_LEASE_MS);
 }
 
-// --- notes ---
+// --- run notifications ---
 
-static void hear_run(struct api *api, struct control_run run, const char *teller)
+static void forward_run(struct api *api, struct control_run run, const char *sender)
 {
     struct watch *watch = &api->answers->watch;
-    if (!watch_is_within(watch->heard_count, WATCH_HEARD_PER_S, run.status)) {
-        watch->unheard_count++;
+    if (!watch_is_within(watch->received_count, WATCH_RECEIVED_PER_S, run.status)) {
+        watch->fleet_drops++;
         return;
     }
-    watch->heard_count++;
-    run.node = run.node[0] ? teller : "";
-    run.owner = run.owner[0] ? teller : "";
-    tell_all(api, (struct control_reply){.kind = CONTROL_REPLY_RUN, .is.run = run});
+    watch->received_count++;
+    run.node = run.node[0] ? sender : "";
+    run.owner = run.owner[0] ? sender : "";
+    broadcast(api, (struct control_reply){.kind = CONTROL_REPLY_RUN, .is.run = run});
 }
 
-// False: it is no note.
-static bool hear(struct api *api, struct bytes note, const char *teller)
+// Handles one notification from the named node. Returns false if it is malformed.
+static bool handle_note(struct api *api, struct bytes note, const char *sender)
 {
     CLEANUP(arena_deinit) struct arena arena = {0};
-    struct control_reply told;
-    bool is_note = !control_reply_decode(note, &arena, &told) &&
-                   (told.kind == CONTROL_REPLY_RUN || told.kind == CONTROL_REPLY_WATCH);
-    if (is_note && told.kind == CONTROL_REPLY_RUN)
-        hear_run(api, told.is.run, teller);
+    struct control_reply decoded;
+    bool is_note = !control_reply_decode(note, &arena, &decoded) &&
+                   (decoded.kind == CONTROL_REPLY_RUN || decoded.kind == CONTROL_REPLY_WATCH);
+    if (is_note && decoded.kind == CONTROL_REPLY_RUN)
+        forward_run(api, decoded.is.run, sender);
     else if (is_note)
-        api->answers->watch.unheard_count += MIN_OF(told.is.watch.left_out_count, (uint64_t)UINT32_MAX);
+        api->answers->watch.fleet_drops += MIN_OF(decoded.is.watch.dropped_count, (uint64_t)UINT32_MAX);
     return is_note;
 }
 
-void api_watch_told(struct api *api, const struct message_list *notes, const struct node_id *from)
+void api_watch_forward(struct api *api, const struct message_list *notes, const struct node_id *from)
 {
-    const char *teller = fleet_node_name(api->fleet, from);
+    const char *sender = fleet_node_name(api->fleet, from);
     for (size_t i = 0; api->answers->watch.is_watched && i < notes->count; i++) {
-        if (!hear(api, notes->items[i], teller)) {
+        if (!handle_note(api, notes->items[i], sender)) {
             api->self->rejected++;
             return;
         }
@@ -175,32 +177,32 @@ bool api_watch_receive(struct api *api, const struct node_id *from, struct bytes
     struct message_list notes;
     const bool is_valid = message_list_decode(body, &arena, &notes) == 0;
     if (is_valid)
-        api_watch_told(api, &notes, from);
+        api_watch_forward(api, &notes, from);
     return is_valid;
 }
 
-static void tell_peers(struct api *api, enum message_type type, struct bytes body)
+static void send_to_peers(struct api *api, enum message_type type, struct bytes body)
 {
     const struct watch *watch = &api->answers->watch;
     for (size_t i = 0; i < watch->peer_count; i++)
-        if (!links_is_flooded(api->net, &watch->peers[i].id))
+        if (!links_is_congested(api->net, &watch->peers[i].id))
             (void)links_send(api->net, &watch->peers[i].id, type, body);
 }
 
-static void pass_notes(struct api *api)
+static void flush_notes(struct api *api)
 {
     struct watch *watch = &api->answers->watch;
     CLEANUP(buffer_deinit) struct buffer body = {0};
-    watch_count_left_out(watch);
-    if (!watch->note_count)
+    watch_report_drops(watch);
+    if (!watch->update_count)
         return;
-    message_list_encode(watch->notes, watch->note_count, &body);
-    tell_peers(api, MESSAGE_WATCH_EVENTS, buffer_view(&body));
-    api_watch_told(api, &(struct message_list){watch->notes, watch->note_count}, &api->self->id);
+    message_list_encode(watch->updates, watch->update_count, &body);
+    send_to_peers(api, MESSAGE_WATCH_EVENTS, buffer_view(&body));
+    api_watch_forward(api, &(struct message_list){watch->updates, watch->update_count}, &api->self->id);
     watch_clear(watch);
 }
 
-// Gossip takes some rounds, so what a person does by hand goes ahead of it to where somebody watches.
+// Pushes a client's record directly to subscribed peers, which is faster than gossip. Rate-limited.
 void api_watch_record(struct api *api, struct bytes record)
 {
     struct watch *watch = &api->answers->watch;
@@ -208,10 +210,10 @@ void api_watch_record(struct api *api, struct bytes record)
     if (!watch->peer_count || watch->record_count++ >= WATCH_RECORDS_PER_S)
         return;
     message_list_encode(&record, 1, &body);
-    tell_peers(api, MESSAGE_RECORDS, buffer_view(&body));
+    send_to_peers(api, MESSAGE_RECORDS, buffer_view(&body));
 }
 
-static void pass_jobs(struct api *api)
+static void flush_jobs(struct api *api)
 {
     struct watch *watch = &api->answers->watch;
     size_t at = 0;
@@ -221,42 +223,42 @@ static void pass_jobs(struct api *api)
     watch->job_count = 0;
 }
 
-// --- when ---
+// --- timers ---
 
 static bool has_new_members(const struct api *api)
 {
     return api->answers->watch.is_watched && api->answers->watch.member_changes != count_changes(api);
 }
 
-static uint64_t passing_ms(const struct api *api)
+static uint64_t flush_due_ms(const struct api *api)
 {
     const struct watch *watch = &api->answers->watch;
-    if (watch->note_count || watch->job_count || has_new_members(api))
-        return watch->passed_ms + WATCH_PACE_MS;
-    return watch->unnoted_count ? watch->passed_ms + WATCH_LEFT_OUT_MS : UINT64_MAX;
+    if (watch->update_count || watch->job_count || has_new_members(api))
+        return watch->flushed_ms + WATCH_FLUSH_MS;
+    return watch->local_drops ? watch->flushed_ms + WATCH_DROPS_MS : UINT64_MAX;
 }
 
-static uint64_t apology_ms(const struct watch *watch)
+static uint64_t drop_report_ms(const struct watch *watch)
 {
-    return watch->unheard_count ? watch->sorry_ms + WATCH_LEFT_OUT_MS : UINT64_MAX;
+    return watch->fleet_drops ? watch->drops_sent_ms + WATCH_DROPS_MS : UINT64_MAX;
 }
 
 uint64_t api_watch_deadline_ms(const struct api *api)
 {
-    return MIN_OF(passing_ms(api), apology_ms(&api->answers->watch));
+    return MIN_OF(flush_due_ms(api), drop_report_ms(&api->answers->watch));
 }
 
-static void forget_those_gone(struct api *api)
+static void expire_subscribers(struct api *api)
 {
     struct watch *watch = &api->answers->watch;
     for (size_t i = watch->peer_count; i-- > 0;)
         if (watch->peers[i].until_ms <= api->self->now_ms)
             watch->peers[i] = watch->peers[--watch->peer_count];
     if (watch->is_watched && !next_client(api, &(size_t){0})) {
-        ask_members(api, 0);
+        send_leases(api, 0);
         watch->is_watched = false;
         watch->member_count = watch->job_count = 0;
-        watch->unheard_count = 0;
+        watch->fleet_drops = 0;
     }
     if (!watch->is_watched && !watch->peer_count)
         watch_deinit(watch);
@@ -266,11 +268,11 @@ static void begin_second(struct api *api)
 {
     struct watch *watch = &api->answers->watch;
     watch->second_ms = api->self->now_ms;
-    watch->noted_count = watch->heard_count = watch->record_count = 0;
+    watch->queued_count = watch->received_count = watch->record_count = 0;
     if (watch->is_watched)
-        look_at_members(api, false); // what this node thinks of itself is counted nowhere
+        report_members(api, false); // changes to this node's own state bump no counter
     if (watch->is_watched && api->self->now_ms >= watch->renew_ms)
-        ask_members(api, WATCH_LEASE_MS);
+        send_leases(api, WATCH_LEASE_MS);
 }
 
 void api_watch_tick(struct api *api)
@@ -281,17 +283,17 @@ void api_watch_tick(struct api *api)
         return;
     if (now_ms >= watch->second_ms + 1000)
         begin_second(api);
-    if (now_ms >= passing_ms(api)) {
-        watch->passed_ms = now_ms;
+    if (now_ms >= flush_due_ms(api)) {
+        watch->flushed_ms = now_ms;
         if (has_new_members(api))
-            look_at_members(api, false);
-        pass_jobs(api);
-        pass_notes(api);
+            report_members(api, false);
+        flush_jobs(api);
+        flush_notes(api);
     }
-    if (now_ms >= apology_ms(watch)) {
-        tell_all(api, watch_reply(api, watch->unheard_count));
-        watch->unheard_count = 0;
-        watch->sorry_ms = now_ms;
+    if (now_ms >= drop_report_ms(watch)) {
+        broadcast(api, watch_reply(api, watch->fleet_drops));
+        watch->fleet_drops = 0;
+        watch->drops_sent_ms = now_ms;
     }
-    forget_those_gone(api);
+    expire_subscribers(api);
 }

@@ -22,7 +22,7 @@
 #include <string.h>
 
 enum {
-    ANSWER_WHY_AROUND_MS = 120 * 1000, // lines about the job or the node this close belong to the story
+    ANSWER_WHY_AROUND_MS = 120 * 1000, // event-log entries this close to the due time are included
     ANSWER_WHY_LINE_MAX = 400,
 };
 
@@ -44,7 +44,7 @@ void api_why_row(struct answer *answer, const struct event_row *row)
 {
     const struct event_story *story = &row->is.story;
     if (!hash_is_zero(&story->occurrence) && !hash_equal(&story->occurrence, &answer->cause))
-        return; // about another due time, or another node
+        return; // the entry concerns another occurrence
     const struct answer_line shape = {.at_ms = stamp_wall_ms(story->stamp),
                                       .stamp = story->stamp,
                                       .node = story->node,
@@ -58,8 +58,8 @@ static struct occurrence_id occurrence_of(const struct history_due *due)
     return occurrence_id_of(&occurrence);
 }
 
-// The nearest due times before and after an instant. The job may be NULL.
-static struct control_why nearest(const struct job *job, int64_t at_ms)
+// Finds the nearest due times before and after `at_ms`. `job` may be NULL.
+static struct control_why nearest_due(const struct job *job, int64_t at_ms)
 {
     struct control_why why = {0};
     for (size_t i = 0; job && i < job->trigger_count; i++) {
@@ -90,22 +90,23 @@ static void query_story(struct api *api, struct answer *answer)
     ask_fleet(api->intake, answer, &query);
 }
 
-// What has no due time was due at some millisecond, and people name the second or minute they see in `runs`.
-static int64_t unsaid_ms(int64_t at_ms)
+// Returns how far past `at_ms` to search. Event-triggered runs have millisecond times, but users give a whole
+// second or minute.
+static int64_t precision_ms(int64_t at_ms)
 {
     return at_ms % 60000 == 0 ? 59999 : at_ms % 1000 == 0 ? 999 : 0;
 }
 
-// A due time may lie between two seconds, and people see and name the second.
-static bool is_named(int64_t at_ms, int64_t due_ms)
+// Returns true if `at_ms` is a whole second and `due_ms` falls within that second, which is how users see it.
+static bool is_within_second(int64_t at_ms, int64_t due_ms)
 {
     return at_ms % 1000 == 0 && due_ms > at_ms && due_ms < at_ms + 1000;
 }
 
-static int64_t meant_ms(const struct job *job, int64_t at_ms)
+static int64_t resolve_time_ms(const struct job *job, int64_t at_ms)
 {
-    const struct control_why why = nearest(at_ms ? job : NULL, at_ms);
-    return !why.is_due && is_named(at_ms, why.after_ms) ? why.after_ms : at_ms;
+    const struct control_why why = nearest_due(at_ms ? job : NULL, at_ms);
+    return !why.is_due && is_within_second(at_ms, why.after_ms) ? why.after_ms : at_ms;
 }
 
 void api_why(struct api *api, uint64_t client, const struct control_request *request)
@@ -116,20 +117,20 @@ void api_why(struct api *api, uint64_t client, const struct control_request *req
         return;
     }
     struct answer *answer = answer_new(api->answers, client, request);
-    answer->at_ms = meant_ms(job, answer->at_ms);
+    answer->at_ms = resolve_time_ms(job, answer->at_ms);
     struct effect_query query = {
         .kind = EFFECT_QUERY_RUNS, .job = answer->job, .until_ms = api->self->wall_ms, .limit = 1};
     if (answer->at_ms) {
         query.kind = EFFECT_QUERY_DUE;
         query.since_ms = answer->at_ms;
-        query.until_ms = answer->at_ms + unsaid_ms(answer->at_ms);
+        query.until_ms = answer->at_ms + precision_ms(answer->at_ms);
         query.limit = 50;
     }
     ask_fleet(api->intake, answer, &query);
 }
 
-// No command runs for a whole: it has an end, and no start.
-static void tell_whole(struct answer *answer, const struct history_run *run)
+// Adds the entries for a fan-out run. It executes no command, so it has a claim and an end but no start.
+static void add_fanout_lines(struct answer *answer, const struct history_run *run)
 {
     const uint64_t stamp = UINT64_MAX - 1;
     const struct answer_line claimed = {.at_ms = run->claimed_ms, .stamp = stamp, .node = run->owner};
@@ -156,19 +157,20 @@ static struct reason end_entry(const struct history_run *run, const char *id)
     return entry;
 }
 
-static void tell_run(struct api *api, struct answer *answer, const struct history_run *run)
+static void add_run_lines(struct api *api, struct answer *answer, const struct history_run *run)
 {
     char id[2 * RUN_ID_SIZE + 1];
     hex_encode(run->run.b, RUN_ID_SIZE, id);
     id[8] = 0;
-    // Behind what was written about it in the same millisecond: why it was claimed.
+    // The high stamp sorts these entries after others of the same millisecond, such as the reason for the
+    // claim.
     const uint64_t stamp = UINT64_MAX - 1;
     const struct answer_line claimed = {.at_ms = run->claimed_ms, .stamp = stamp, .node = run->owner};
     const struct answer_line started = {.at_ms = run->started_ms, .stamp = stamp, .node = run->executor};
     const struct answer_line ended = {.at_ms = run->ended_ms, .stamp = stamp, .node = run->executor};
-    bool is_handed = !node_id_equal(&run->owner, &run->executor);
+    bool is_remote = !node_id_equal(&run->owner, &run->executor);
     const char *executor = fleet_node_name(api->fleet, &run->executor);
-    if (run->claimed_ms && is_handed)
+    if (run->claimed_ms && is_remote)
         add_line(answer, &claimed, reason_make(REASON_LOG_DISPATCHED, run->attempt, executor).packed);
     else if (run->claimed_ms)
         add_line(answer, &claimed, reason_make(REASON_LOG_CLAIMED, run->attempt).packed);
@@ -178,8 +180,8 @@ static void tell_run(struct api *api, struct answer *answer, const struct histor
         add_line(answer, &ended, end_entry(run, id).packed);
 }
 
-// Who has it on disk, of those that were asked just now; and how many should.
-static void tell_copies(struct api *api, struct answer *answer, const struct history_due *due)
+// Adds an entry that lists the queried nodes storing this run, and the expected number of replicas.
+static void add_replica_line(struct api *api, struct answer *answer, const struct history_due *due)
 {
     const struct job *job = jobs_find(api->jobs, answer->job);
     const struct answer_line now = {.at_ms = api->self->wall_ms, .stamp = UINT64_MAX, .node = api->self->id};
@@ -196,8 +198,9 @@ static void tell_copies(struct api *api, struct answer *answer, const struct his
     add_line(answer, &now, reason_make(REASON_LOG_REPLICAS, count, MAX_OF(rank.count, count), names).packed);
 }
 
-// The story lacks it where the run waited for long, or no owner took the order up.
-static void tell_order(struct api *api, struct answer *answer, const struct history_due *due)
+// Adds an entry for the run request if the event log has none, as happens after a long wait or when no owner
+// accepted the request.
+static void add_request_line(struct api *api, struct answer *answer, const struct history_due *due)
 {
     const struct table_order *row = table_find_order(&api->self->table, &(struct record_id){due->key.cause});
     if (!row)
@@ -209,24 +212,24 @@ static void tell_order(struct api *api, struct answer *answer, const struct hist
     add_line(answer, &given, orders_describe(api->self, row).packed);
 }
 
-static void tell_due(struct api *api, struct answer *answer, const struct history_due *due)
+static void add_due_lines(struct api *api, struct answer *answer, const struct history_due *due)
 {
-    tell_order(api, answer, due);
+    add_request_line(api, answer, due);
     for (size_t i = 0; i < due->run_count; i++) {
-        if (due->part_count)
-            tell_whole(answer, &due->runs[i]);
+        if (due->task_count)
+            add_fanout_lines(answer, &due->runs[i]);
         else
-            tell_run(api, answer, &due->runs[i]);
+            add_run_lines(api, answer, &due->runs[i]);
     }
-    const struct answer_line judged = {.at_ms = due->at_ms, .node = due->judge};
+    const struct answer_line skipped = {.at_ms = due->at_ms, .node = due->skipped_by};
     if (due->verdict != LEDGER_OPEN && due->count > 1)
         add_line(
-            answer, &judged,
+            answer, &skipped,
             reason_make(REASON_LOG_RANGE_OUTCOME, ledger_status_text(due->verdict), due->count, due->reason)
                 .packed);
     else if (due->verdict != LEDGER_OPEN)
-        add_line(answer, &judged, outcome_entry(due->verdict, due->reason).packed);
-    tell_copies(api, answer, due);
+        add_line(answer, &skipped, outcome_entry(due->verdict, due->reason).packed);
+    add_replica_line(api, answer, due);
 }
 
 static bool is_later(const struct answer_line *a, const struct answer_line *b)
@@ -255,9 +258,9 @@ static struct reason copy_of(const char *packed)
 // Returns why the job is suspended, if it is: "paused by ann", "blocked: no eligible node: ...".
 static struct reason suspension_of(const struct job *job)
 {
-    if (job->stall && job->stall->status != LEDGER_SKIPPED)
-        return outcome_entry(job->stall->status, job->stall->reason);
-    return copy_of(job->stall ? job->stall->reason : "");
+    if (job->suspension && job->suspension->status != LEDGER_SKIPPED)
+        return outcome_entry(job->suspension->status, job->suspension->reason);
+    return copy_of(job->suspension ? job->suspension->reason : "");
 }
 
 // Explains a time for which the ledger has no record.
@@ -266,16 +269,16 @@ static struct reason explain_absence(const struct api *api, const struct job *jo
 {
     if (!job || !jobs_definition(api->jobs, job))
         return reason_make(REASON_WHY_JOB_DELETED);
-    const char *problem = jobs_complaint(api->jobs, job);
+    const char *problem = jobs_diagnostic(api->jobs, job);
     if (!why->is_due && !jobs_zone_problem(api->jobs, job))
-        problem = jobs_trouble(job);
+        problem = jobs_warning(job);
     if (!why->is_due)
         return copy_of(problem ? problem : REASON_CONST(WHY_NOT_DUE));
     if (why->due_ms > api->self->wall_ms)
         return reason_make(REASON_WHY_IN_FUTURE, suspension_of(job).packed);
     if (why->due_ms <= stamp_wall_ms(job->spec.since))
         return reason_make(REASON_WHY_BEFORE_SCHEDULE);
-    return job->stall ? suspension_of(job) : copy_of(problem ? problem : REASON_CONST(WHY_NO_RECORD));
+    return job->suspension ? suspension_of(job) : copy_of(problem ? problem : REASON_CONST(WHY_NO_RECORD));
 }
 
 static void reply_why(struct api *api, struct answer *answer, const struct history_due *due)
@@ -286,7 +289,7 @@ static void reply_why(struct api *api, struct answer *answer, const struct histo
     struct reason blackout = {0};
     char trigger[TRIGGER_TEXT_SIZE];
     struct reason absence;
-    *why = nearest(job, answer->at_ms);
+    *why = nearest_due(job, answer->at_ms);
     why->job = answer->job;
     why->due_ms = answer->at_ms;
     why->owner = why->node = why->trigger_text = "";
@@ -312,7 +315,7 @@ static void reply_why(struct api *api, struct answer *answer, const struct histo
     answer_reply(api->answers, answer->client, &reply);
 }
 
-// Did this node have to do with the due time: claimed, ran or judged it, owns the job, or wrote about it?
+// Returns true if `node` claimed, ran, skipped or logged this due time, or owns the job.
 static bool is_involved(struct api *api, const struct answer *answer, const struct history_due *due,
                         const struct node_id *node)
 {
@@ -320,7 +323,7 @@ static bool is_involved(struct api *api, const struct answer *answer, const stru
     struct owner_rank rank;
     for (size_t i = 0; i < answer->line_count; i++)
         if (!answer->lines[i].is_node_wide && node_id_equal(&answer->lines[i].node, node))
-            return true; // claims, runs and verdicts are lines as well
+            return true; // this includes claims, runs and skip records
     if (due && node_id_equal(&due->key.target, node))
         return true;
     if (!job || !job->row)
@@ -330,7 +333,8 @@ static bool is_involved(struct api *api, const struct answer *answer, const stru
            (rank.count && node_id_equal(&rank.nodes[0], node)) || job->spec.is_per_node;
 }
 
-// A node that reads a record again may write the same line again.
+// Returns true if the same node logged the same entry within the last second, as happens when it rereads a
+// record.
 static bool is_repeated(const struct answer *answer, size_t index)
 {
     const struct answer_line *line = &answer->lines[index];
@@ -387,64 +391,66 @@ static void reply_lines(struct api *api, struct answer *answer, const struct his
     }
 }
 
-// Several may be due at one time, as on each node: the run that is named tells them apart.
+// Finds the occurrence of the requested run id, which distinguishes occurrences with the same due time.
+// Returns NULL if there is none.
 static const struct history_due *find_named(const struct answer *answer)
 {
     const struct history_due *due =
         answer->run_prefix[0] ? api_find_run(answer, &(const struct history_run *){0}) : NULL;
-    while (due && due->is_part)
+    while (due && due->is_task)
         due--;
     return due;
 }
 
-// The due time asked about, or the stretch it lies in, or the first that came in the time named; without
-// one, the newest that has come.
-static const struct history_due *choose(const struct api *api, const struct answer *answer)
+// Selects the occurrence to explain: an exact match, else the range containing the time, else the first
+// within the given second or minute. If no time was given, selects the newest past one.
+static const struct history_due *choose_due(const struct api *api, const struct answer *answer)
 {
-    const struct history_due *stretch = NULL, *meant = NULL; // the first of those
+    const struct history_due *stretch = NULL, *meant = NULL; // `meant` is the earliest approximate match
     if (find_named(answer))
         return find_named(answer);
     for (size_t i = 0; i < answer->gather.count; i++) {
         const struct history_due *due = &answer->gather.items[i];
         int64_t time_ms = history_time_ms(due);
-        if (due->is_part)
+        if (due->is_task)
             continue;
         if (answer->at_ms ? time_ms == answer->at_ms && due->count == 1 : time_ms <= api->self->wall_ms)
             return due;
         if (answer->at_ms && due->count > 1 && time_ms <= answer->at_ms && answer->at_ms <= due->last_due_ms)
             stretch = due;
-        bool is_unsaid = due->key.due_ms == 0 && time_ms > answer->at_ms &&
-                         time_ms <= answer->at_ms + unsaid_ms(answer->at_ms);
-        if (answer->at_ms && (is_unsaid || (due->count == 1 && is_named(answer->at_ms, time_ms))))
+        bool is_event_match = due->key.due_ms == 0 && time_ms > answer->at_ms &&
+                              time_ms <= answer->at_ms + precision_ms(answer->at_ms);
+        if (answer->at_ms &&
+            (is_event_match || (due->count == 1 && is_within_second(answer->at_ms, time_ms))))
             meant = due;
     }
     if (stretch || !meant)
         return stretch;
-    // Nothing else is meant where the schedule, as it is now, has this very due time.
-    return nearest(jobs_find(api->jobs, answer->job), answer->at_ms).is_due ? NULL : meant;
+    // An approximate match does not apply if the current schedule has exactly this due time.
+    return nearest_due(jobs_find(api->jobs, answer->job), answer->at_ms).is_due ? NULL : meant;
 }
 
-// The newest due time that has come, whether or not anything is written about it.
+// Returns the most recent past due time, whether or not the ledger has a record of it.
 static int64_t newest_ms(const struct api *api, const struct answer *answer, const struct history_due *due)
 {
     const struct job *job = jobs_find(api->jobs, answer->job);
-    int64_t told_ms = due ? MAX_OF(due->last_due_ms, history_time_ms(due)) : 0;
+    int64_t recorded_ms = due ? MAX_OF(due->last_due_ms, history_time_ms(due)) : 0;
     const struct definition *definition = job ? jobs_definition(api->jobs, job) : NULL;
-    const struct control_why why = nearest(definition ? job : NULL, api->self->wall_ms + 1);
-    if (job && why.before_ms > told_ms && why.before_ms > stamp_wall_ms(job->spec.since))
+    const struct control_why why = nearest_due(definition ? job : NULL, api->self->wall_ms + 1);
+    if (job && why.before_ms > recorded_ms && why.before_ms > stamp_wall_ms(job->spec.since))
         return why.before_ms;
     return due ? history_time_ms(due) : api->self->wall_ms;
 }
 
 void api_why_done(struct api *api, struct answer *answer)
 {
-    api_part_history(api, answer);
+    api_split_history(api, answer);
     api_sort_history(api, answer, &answer->gather);
-    const struct history_due *due = choose(api, answer);
+    const struct history_due *due = choose_due(api, answer);
     if (answer->stage == ANSWER_GATHERING) {
         if (!answer->at_ms) {
             answer->at_ms = newest_ms(api, answer, due);
-            due = choose(api, answer);
+            due = choose_due(api, answer);
         }
         if (due)
             answer->cause = occurrence_of(due).hash;
@@ -454,10 +460,10 @@ void api_why_done(struct api *api, struct answer *answer)
         return;
     }
     if (due)
-        tell_due(api, answer, due);
+        add_due_lines(api, answer, due);
     reply_why(api, answer, due);
     if (due)
-        api_reply_parts(api, answer, due);
+        api_reply_tasks(api, answer, due);
     reply_lines(api, answer, due);
     answer_finish(api->answers, answer, 0);
 }

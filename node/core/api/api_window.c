@@ -1,4 +1,4 @@
-// A window of time, page by page: its runs from the newest back, its story from the oldest on.
+// paged listing of a time window: runs newest first, event-log entries oldest first.
 #include "node/core/api/api.h"
 
 #include "crdt/stamp.h"
@@ -16,14 +16,14 @@
 #include <stdlib.h>
 
 enum {
-    WINDOW_RECORD_COUNT_MAX = 200,  // that each disk is asked for
-    WINDOW_CROWD_COUNT_MAX = 10000, // where more than that are of one millisecond: all that a disk tells
+    WINDOW_RECORD_COUNT_MAX = 200,  // records requested from each node per page
+    WINDOW_CROWD_COUNT_MAX = 10000, // raised limit if one millisecond has more records than fit on a page
     WINDOW_CROWD_GROWTH = 8,
-    WINDOW_STEP_COUNT = 128, // due times that are sorted, or told, in one step
+    WINDOW_STEP_COUNT = 128, // due times sorted or sent in one step
     WINDOW_LINE_COUNT_MAX = 500,
 };
 
-static void ask_page(struct api *api, struct answer *answer, struct history_page *page)
+static void query_page(struct api *api, struct answer *answer, struct history_page *page)
 {
     struct effect_query query = {.kind = EFFECT_QUERY_RUNS,
                                  .job = answer->job,
@@ -40,7 +40,7 @@ void api_window(struct api *api, struct answer *answer, const struct control_req
 {
     int64_t until_ms = MIN_OF(request->until_ms, api->self->wall_ms);
     uint32_t limit = MIN_OF(answer->limit, (uint32_t)WINDOW_RECORD_COUNT_MAX);
-    ask_page(api, answer, history_page_new(request->since_ms, until_ms, limit + 1));
+    query_page(api, answer, history_page_new(request->since_ms, until_ms, limit + 1));
 }
 
 void api_window_done(struct api *api, struct answer *answer)
@@ -48,12 +48,13 @@ void api_window_done(struct api *api, struct answer *answer)
     const struct history_page *page = answer->page;
     if (history_page_is_crowded(page) && page->limit < WINDOW_CROWD_COUNT_MAX) {
         uint32_t limit = MIN_OF(page->limit * WINDOW_CROWD_GROWTH, (uint32_t)WINDOW_CROWD_COUNT_MAX);
-        ask_page(api, answer, history_page_new(page->since_ms, page->until_ms, limit));
+        query_page(api, answer, history_page_new(page->since_ms, page->until_ms, limit));
         return;
     }
-    // Of a crowd that no disk can tell whole there is this much, and the next page goes on behind it.
-    answer->is_cut = history_page_is_crowded(page);
-    answer->at_ms = history_page_floor_ms(page) - answer->is_cut;
+    // If one millisecond has more records than even the raised limit, the page is marked as truncated and the
+    // next page skips the rest.
+    answer->is_truncated = history_page_is_crowded(page);
+    answer->at_ms = history_page_floor_ms(page) - answer->is_truncated;
     answer->next_ms = answer->at_ms >= page->since_ms ? answer->at_ms : 0;
     answer->stage = ANSWER_PAGING;
     api_window_more(api, answer);
@@ -61,7 +62,7 @@ void api_window_done(struct api *api, struct answer *answer)
 
 static size_t sort_pile(struct api *api, struct answer *answer)
 {
-    struct history *pile = &answer->page->piles[answer->page->sorted_count++].gather;
+    struct history *pile = &answer->page->buckets[answer->page->sorted_count++].gather;
     size_t count = pile->count;
     api_clip_history(api, pile, answer->at_ms, answer->page->until_ms);
     api_sort_history(api, answer, pile);
@@ -71,10 +72,10 @@ static size_t sort_pile(struct api *api, struct answer *answer)
 void api_window_more(struct api *api, struct answer *answer)
 {
     size_t count = 0;
-    while (count < WINDOW_STEP_COUNT && answer->page->sorted_count < HISTORY_PAGE_PILE_COUNT)
+    while (count < WINDOW_STEP_COUNT && answer->page->sorted_count < HISTORY_PAGE_BUCKETS)
         count += sort_pile(api, answer);
     for (; count < WINDOW_STEP_COUNT; count++) {
-        const struct history_due *due = history_page_take(answer->page);
+        const struct history_due *due = history_page_next(answer->page);
         if (!due) {
             answer_finish(api->answers, answer, 0);
             return;
@@ -86,7 +87,7 @@ void api_window_more(struct api *api, struct answer *answer)
     answer->poll_ms = api->self->now_ms + 1;
 }
 
-// --- the story ---
+// --- event log ---
 
 void api_story(struct api *api, uint64_t client, const struct control_request *request)
 {
@@ -107,7 +108,8 @@ static int by_stamp(const void *element, const void *key)
     return (stamp > other) - (stamp < other);
 }
 
-// The oldest are kept, and one more: where the next page begins.
+// Inserts an entry in stamp order. Keeps the oldest `limit` entries, plus one that marks the start of the
+// next page.
 void api_story_row(struct answer *answer, const struct event_story *story)
 {
     size_t at;
@@ -145,8 +147,8 @@ void api_story_done(struct api *api, struct answer *answer)
 {
     if (answer->line_count > answer->limit) {
         int64_t last_ms = answer->lines[answer->limit].at_ms;
-        answer->is_cut = answer->lines[0].at_ms == last_ms;
-        answer->next_ms = last_ms + answer->is_cut;
+        answer->is_truncated = answer->lines[0].at_ms == last_ms;
+        answer->next_ms = last_ms + answer->is_truncated;
     }
     for (size_t i = 0; i < MIN_OF(answer->line_count, (size_t)answer->limit); i++)
         if (!answer->next_ms || answer->lines[i].at_ms < answer->next_ms)

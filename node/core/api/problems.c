@@ -26,16 +26,16 @@
 #include <string.h>
 
 enum {
-    PROBLEMS_TERM_MS = 3 * 24 * 3600 * 1000, // a term that ends so soon is said
+    EXPIRY_WARNING_MS = 3 * 24 * 3600 * 1000, // warn this long before an operator's grant expires
 };
 
 struct found {
     struct problems *problems;
-    uint64_t *unlisted; // hashes of the texts that have no place, owned; many jobs may share one
+    uint64_t *unlisted; // owned; hashes of the problems that did not fit; may contain duplicates
     size_t unlisted_count, unlisted_capacity;
 };
 
-static struct control_problem about(enum control_matter matter, const char *subject)
+static struct control_problem about(enum control_topic matter, const char *subject)
 {
     return (struct control_problem){matter, subject, ""};
 }
@@ -92,7 +92,7 @@ static void add_rest(struct found *found)
     free(found->unlisted);
 }
 
-// Nodes that compute due times with other rules of summer time than this one.
+// Reports nodes whose time zone database version differs from this node's.
 static void compare_zone_data(const struct api *api, struct found *found)
 {
     const struct members *members = gossip_members(api->fleet->gossip);
@@ -113,7 +113,7 @@ static int compare_name(const void *left, const void *right)
     return strcmp((*a)->name, (*b)->name);
 }
 
-// A name means one node to whoever places a job on it; two that are here share this one.
+// Reports live nodes that share a name, which makes placement by name ambiguous.
 static void compare_names(const struct api *api, struct found *found)
 {
     const struct directory_node **nodes = NULL;
@@ -135,7 +135,7 @@ static void compare_names(const struct api *api, struct found *found)
     free(nodes);
 }
 
-static void find_copies(const struct api *api, struct found *found)
+static void find_clones(const struct api *api, struct found *found)
 {
     const struct members *members = gossip_members(api->fleet->gossip);
     char address[ADDRESS_TEXT_ROOM];
@@ -149,13 +149,14 @@ static void find_copies(const struct api *api, struct found *found)
     }
 }
 
-// Who is told in time renews a term, or takes the jobs over.
-static void find_ending(const struct api *api, const struct authority_log_operator *operator_,
-                        struct found *found)
+// Warns that an operator's grant is about to expire, so that it can be renewed or the jobs signed with
+// another key.
+static void find_expiring(const struct api *api, const struct authority_log_operator *operator_,
+                          struct found *found)
 {
     int64_t left_ms = operator_->grants[operator_->grant_count - 1].not_after_ms - api->self->wall_ms;
     size_t jobs = 0;
-    if (left_ms < 0 || left_ms > PROBLEMS_TERM_MS)
+    if (left_ms < 0 || left_ms > EXPIRY_WARNING_MS)
         return;
     for (size_t k = 0; k < api->jobs->count; k++)
         jobs += api->jobs->items[k]->row && node_id_equal(&api->jobs->items[k]->spec.signer, &operator_->id);
@@ -164,9 +165,9 @@ static void find_ending(const struct api *api, const struct authority_log_operat
                     reason_make(REASON_FINDING_KEY_EXPIRING, operator_->name, left_ms / 60000 * 60000, jobs));
 }
 
-// No node can tell a record that was dated back from one that was long on its way. So an ended key is said
-// until a revocation has named which of its records there are.
-static void find_terms(const struct api *api, struct found *found)
+// Reports expired, postdated and expiring operator keys. Nodes cannot tell a backdated record from a delayed
+// one, so an expired key is reported until a revocation lists its valid records.
+static void find_key_problems(const struct api *api, struct found *found)
 {
     const struct authority_log *log = &api->self->authority;
     for (size_t i = 0; clock_is_sure(api->self) && i < log->operator_count; i++) {
@@ -176,20 +177,21 @@ static void find_terms(const struct api *api, struct found *found)
         if (permission_is_postdated(log, &operator_->id, api->self->wall_ms))
             add_problem(found, about(CONTROL_OF_OPERATOR, operator_->name),
                         reason_make(REASON_FINDING_KEY_POSTDATED, operator_->name));
-        else if (permission_has_ended(log, &operator_->id, api->self->wall_ms))
+        else if (permission_has_expired(log, &operator_->id, api->self->wall_ms))
             add_problem(found, about(CONTROL_OF_OPERATOR, operator_->name),
                         reason_make(REASON_FINDING_KEY_EXPIRED, operator_->name));
-        find_ending(api, operator_, found);
+        find_expiring(api, operator_, found);
     }
 }
 
-// Nothing else matters to a node that is out.
-static bool is_out(const struct api *api, struct found *found)
+// Reports that this node is expelled or a passive clone. Returns true in that case, as no other problem
+// matters then.
+static bool find_excluded(const struct api *api, struct found *found)
 {
     char address[ADDRESS_TEXT_ROOM];
     if (api->self->is_expelled)
         add_problem(found, about_node(api, &api->self->id), reason_make(REASON_FINDING_EXPELLED));
-    else if (api->fleet->twin.is_aside) {
+    else if (api->fleet->twin.is_passive) {
         address_print(&api->fleet->twin.address, address);
         add_problem(
             found, about(CONTROL_OF_CLONE, fleet_node_name(api->fleet, &api->self->id)),
@@ -198,7 +200,7 @@ static bool is_out(const struct api *api, struct found *found)
     return fleet_is_out(api->fleet);
 }
 
-// Who left said so; who is dead did not.
+// Reports dead nodes. Nodes that left deliberately are not a problem.
 static void find_dead(const struct api *api, struct found *found)
 {
     const struct members *members = gossip_members(api->fleet->gossip);
@@ -224,19 +226,20 @@ static enum reason_code degradation_of(const struct members_node *node)
     return node->clock_trusted ? REASON_NONE : REASON_FINDING_NODE_CLOCK_UNTRUSTED;
 }
 
-static void find_unfit(const struct api *api, struct found *found)
+static void find_degraded(const struct api *api, struct found *found)
 {
     const struct members *members = gossip_members(api->fleet->gossip);
     for (size_t i = 0; i < members->count; i++) {
         const struct members_node *node = members->nodes[i];
-        bool is_here = !members_is_self(members, node) && members_is_live(node) && node->record.size;
-        if (is_here && degradation_of(node))
+        bool is_live_peer = !members_is_self(members, node) && members_is_live(node) && node->record.size;
+        if (is_live_peer && degradation_of(node))
             add_problem(found, about_node(api, &node->id),
                         reason_make(degradation_of(node), fleet_node_name(api->fleet, &node->id)));
     }
 }
 
-// Who is here and answers no take holds up its jobs for as long: there is no time-out but death.
+// Reports live nodes that ignore a takeover request. There is no timeout: the jobs wait until the node
+// answers or is declared dead.
 static void find_silent(const struct api *api, struct found *found)
 {
     for (size_t i = 0; i < api->jobs->count; i++) {
@@ -251,14 +254,14 @@ static void find_silent(const struct api *api, struct found *found)
     }
 }
 
-// Jobs whose last due time ended badly, as whoever sees to them says.
+// Reports jobs whose latest run failed, according to their owners.
 static void find_failures(const struct api *api, uint64_t asked_ms, struct found *found)
 {
     for (size_t i = 0; i < api->jobs->count; i++) {
         const struct job *job = api->jobs->items[i];
-        bool is_told = job->reported.received_ms >= asked_ms && jobs_went_wrong(&job->reported.last);
-        bool is_own = job->tenure.role == TENURE_OWNER && jobs_went_wrong(&job->outcomes.last);
-        if (!job->row || job->spec.is_paused || jobs_complaint(api->jobs, job) || !(is_told || is_own))
+        bool is_reported = job->reported.received_ms >= asked_ms && jobs_is_failure(&job->reported.last);
+        bool is_own = job->tenure.role == TENURE_OWNER && jobs_is_failure(&job->outcomes.last);
+        if (!job->row || job->spec.is_paused || jobs_diagnostic(api->jobs, job) || !(is_reported || is_own))
             continue;
         const char *outcome =
             ledger_status_text(is_own ? job->outcomes.last.status : job->reported.last.status);
@@ -283,13 +286,13 @@ static bool has_next_step(const char *problem)
 }
 
 // Reports jobs that cannot run. A problem that another node reported is marked, because it may be forged.
-static void find_complaints(const struct api *api, uint64_t asked_ms, struct found *found)
+static void find_job_problems(const struct api *api, uint64_t asked_ms, struct found *found)
 {
     for (size_t i = 0; i < api->jobs->count; i++) {
         const struct job *job = api->jobs->items[i];
-        const char *problem = jobs_complaint(api->jobs, job);
+        const char *problem = jobs_diagnostic(api->jobs, job);
         const bool is_reported = !problem && job->row && job->reported.received_ms >= asked_ms;
-        problem = is_reported ? job->reported.trouble : problem;
+        problem = is_reported ? job->reported.warning : problem;
         if (!problem)
             continue;
         struct reason finding =
@@ -318,11 +321,11 @@ static void find_own(const struct api *api, struct found *found)
         add_problem(found, own, reason_make(REASON_FINDING_CLOCK_UNTRUSTED, api->self->clock.reason));
     if (api->self->confined == MEMBER_CONFINED_NO)
         add_problem(found, own, reason_make(REASON_FINDING_UNCONFINED, api->self->confined_text));
-    if (discovery_needs_person(api->net))
+    if (discovery_has_failed(api->net))
         add_problem(found, own, reason_make(REASON_FINDING_ISOLATED));
 }
 
-// Runs that never end, as servers, may have taken all slots.
+// Reports a run that has been queued too long. Long-running jobs such as servers may be holding all slots.
 static void find_waiting(const struct api *api, struct found *found)
 {
     const struct queue_entry *first = queue_find_after(&api->jobs->queue, NULL);
@@ -336,24 +339,24 @@ static void find_all(const struct api *api, uint64_t asked_ms, struct found *fou
     find_own(api, found);
     find_waiting(api, found);
     find_dead(api, found);
-    find_unfit(api, found);
+    find_degraded(api, found);
     find_silent(api, found);
-    find_terms(api, found);
+    find_key_problems(api, found);
     compare_zone_data(api, found);
     compare_names(api, found);
-    find_copies(api, found);
+    find_clones(api, found);
     if (api->self->authority.has_fork)
         add_problem(found, about(CONTROL_OF_FLEET, ""), reason_make(REASON_FINDING_AUTHORITY_FORK));
-    // Last, for they may be thousands and leave no place for the rest.
+    // Job problems come last, because there may be thousands and they would crowd out the others.
     find_failures(api, asked_ms, found);
-    find_complaints(api, asked_ms, found);
+    find_job_problems(api, asked_ms, found);
 }
 
 void problems_find(const struct api *api, uint64_t asked_ms, struct problems *ret)
 {
     struct found found = {.problems = ret};
     *ret = (struct problems){0};
-    if (!is_out(api, &found))
+    if (!find_excluded(api, &found))
         find_all(api, asked_ms, &found);
     add_rest(&found);
 }

@@ -1,7 +1,7 @@
-// problems.h - what needs a person, in words that name the next command: the answer to "is all well?".
+// problems.h - health check behind `katydid status`: finds problems that need an operator.
 //
-// It is looked for anew whenever somebody asks, so nothing has to remember to take a problem back. Each node
-// tells of itself and of what it hears of the others; `status` ends with 1 exactly when something is found.
+// The list is recomputed on every request, so a problem never has to be cleared explicitly. It covers this
+// node and what this node knows about its peers. `status` exits with 1 if and only if the list is not empty.
 #ifndef NODE_CORE_API_PROBLEMS_H
 #define NODE_CORE_API_PROBLEMS_H
 
@@ -11,18 +11,20 @@
 struct api;
 
 enum {
-    PROBLEMS_COUNT_MAX = 16,        // of more the last place says how many
-    PROBLEMS_WAIT_MS = 3600 * 1000, // a run that has had no turn for so long is one
+    PROBLEMS_COUNT_MAX = 16,        // if there are more, the last entry gives their number
+    PROBLEMS_WAIT_MS = 3600 * 1000, // a run queued for this long is reported as a problem
 };
 
 struct problems {
-    struct reason reasons[PROBLEMS_COUNT_MAX];           // REASON_FINDING_*
-    const char *list[PROBLEMS_COUNT_MAX];                // points into `reasons`
-    struct control_problem findings[PROBLEMS_COUNT_MAX]; // likewise; subjects are valid until the step ends
+    struct reason reasons[PROBLEMS_COUNT_MAX]; // packed reasons with REASON_FINDING_* codes
+    const char *list[PROBLEMS_COUNT_MAX];      // points into `reasons`
+    // Texts point into `reasons`; subjects are valid until the step ends
+    struct control_problem findings[PROBLEMS_COUNT_MAX];
     size_t count;
 };
 
-// How jobs of other owners went last counts where it was told at `asked_ms` or later (node/core/api/api.h).
+// Collects all current problems. Results reported by other owners count only if received at `asked_ms` or
+// later (node/core/api/api.h).
 void problems_find(const struct api *api, uint64_t asked_ms, struct problems *ret);
 
 #endif

@@ -1,7 +1,7 @@
-// told.h - what other nodes answer to questions about history.
+// told.h - handles peers' replies to history and status queries.
 //
-// They were asked by intake/ask.h. Rows come as the signed records they stand in and are verified here; who
-// does not answer in time, or is cut off, is named to the person who asked.
+// The queries are sent by intake/ask.h. Rows arrive as signed records and are verified here. A peer that
+// times out or disconnects is reported to the client as unreachable.
 #ifndef NODE_CORE_API_TOLD_H
 #define NODE_CORE_API_TOLD_H
 
@@ -10,9 +10,9 @@
 struct api;
 struct node_id;
 
-void told_tick(struct api *api); // after every event: who is late is waited for no more
+void told_tick(struct api *api); // times out overdue peers; called after every event
 void told_disconnected(struct api *api, const struct node_id *node);
-// Message TOLD; false: malformed.
+// Handles MESSAGE_REPLY, the reply to a query. Returns false if it is malformed.
 bool told_received(struct api *api, const struct node_id *from, struct bytes body);
 // Handles MESSAGE_UNSUPPORTED: if it rejects a pending query, stops waiting for that node and marks the
 // answer as incomplete. Sends nothing. Returns false if the message is malformed.

@@ -1,4 +1,4 @@
-// ascii.h - kinds of characters, for the parsers of this folder. Those of <ctype.h> ask the locale.
+// ascii.h - locale-independent character classes for the calendar parsers, used instead of <ctype.h>.
 #ifndef NODE_CORE_CALENDAR_ASCII_H
 #define NODE_CORE_CALENDAR_ASCII_H
 
@@ -24,13 +24,13 @@ static inline bool ascii_is_blank(char c)
     return c == ' ' || c == '\t';
 }
 
-// Blanks, and what ends a line.
+// Returns true for a space, tab, newline or carriage return.
 static inline bool ascii_is_space(char c)
 {
     return ascii_is_blank(c) || c == '\n' || c == '\r';
 }
 
-// The size of a text without the spaces at its end.
+// Returns the length of `text` without trailing whitespace.
 static inline size_t ascii_trimmed_size(const char *text)
 {
     size_t size = 0;
@@ -40,7 +40,7 @@ static inline size_t ascii_trimmed_size(const char *text)
     return size;
 }
 
-// Does the text begin with the (upper-case) word, in any case?
+// Returns true if `text` starts with `word`, ignoring case. `word` must be upper case.
 static inline bool ascii_begins_with(const char *text, const char *word)
 {
     size_t i = 0;

@@ -8,7 +8,7 @@
 bool at_init(const int64_t *instants_ms, size_t count, struct at *ret, struct trigger_error *ret_error)
 {
     if (count < 1 || count > LIMIT_INSTANT_COUNT_MAX)
-        return trigger_error_set(ret_error, 0, "%zu instants; allowed are 1-%d", count,
+        return trigger_error_set(ret_error, 0, "%zu instants given; expected 1-%d", count,
                                  LIMIT_INSTANT_COUNT_MAX);
     for (size_t i = 0; i < count; i++)
         if (instants_ms[i] < 0 || instants_ms[i] > LIMIT_WALL_MS_MAX)
@@ -28,7 +28,7 @@ void at_deinit(struct at *at)
     *at = (struct at){0};
 }
 
-// How many instants lie at or before the time. They are few: no need to bisect.
+// Returns the number of instants at or before `time_ms`. The list is short, so a linear search is enough.
 static size_t count_until(const struct at *at, int64_t time_ms)
 {
     size_t count = 0;

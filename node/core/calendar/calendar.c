@@ -31,7 +31,7 @@ int32_t calendar_month_length(int64_t year, int32_t month)
 
 int64_t calendar_days_of(struct calendar_date date)
 {
-    // Counting months from March puts the leap day at the end of the year, out of everybody's way.
+    // Counting months from March puts the leap day at the end of the year, where it needs no special case.
     int64_t year = (int64_t)date.year - (date.month <= 2);
     int64_t era = calendar_floor_divide(year, 400);
     int64_t year_of_era = year - era * 400;

@@ -4,14 +4,14 @@
 #include "proto/limits.h"
 
 enum {
-    YEAR_MAX = 2500, // past LIMIT_WALL_MS_MAX
+    YEAR_MAX = 2500, // later than LIMIT_WALL_MS_MAX
     HOUR_S = 3600,
     MINUTE_S = 60,
 };
 
-// An expression where it is used, and the last fitting local time found: there is none in
-// [from_s, found_s), so whoever asks from there on gets the same one. Periods are looked at one by one, and
-// most of them ask again for the time that lies beyond them.
+// Search state for an expression in a zone. Caches the last match: no local time in [from_s, found_s)
+// matches. The search visits one zone period after another, and most would otherwise find the same match
+// again.
 struct walk {
     const struct cron *cron;
     const struct zone *zone;
@@ -35,7 +35,7 @@ static int64_t lowest_bit(uint64_t bits)
     return __builtin_ctzll(bits);
 }
 
-// A month of the calendar on the way: its first day as a day number.
+// A calendar month; `first` is the day number of its first day.
 struct month {
     int64_t first;
     int32_t year;
@@ -47,7 +47,7 @@ static int32_t month_length(const struct month *month)
     return calendar_month_length(month->year, month->month);
 }
 
-// The days that fit, as bits 1-31.
+// Returns the matching days of the month as bits 1-31.
 static uint64_t month_days(const struct cron *cron, const struct month *month)
 {
     if (!(cron->days.months >> month->month & 1))
@@ -55,7 +55,7 @@ static uint64_t month_days(const struct cron *cron, const struct month *month)
     return cron_days_of_month(&cron->days, month_length(month), calendar_weekday_of(month->first));
 }
 
-// To the next month that the expression names, over all others.
+// Advances to the next month that matches the month field.
 static void month_advance(const struct cron *cron, struct month *month)
 {
     uint32_t months = cron->days.months;
@@ -65,7 +65,7 @@ static void month_advance(const struct cron *cron, struct month *month)
     month->first = calendar_days_of((struct calendar_date){month->year, month->month, 1});
 }
 
-// The first fitting second of a day at or after `second`; false: no more on that day.
+// Finds the first matching second of the day at or after `second`. Returns false if there is none.
 static bool next_of_day(const struct cron *cron, int64_t second, int64_t *ret)
 {
     int64_t hour = second / HOUR_S, minute = second / MINUTE_S % 60;
@@ -90,8 +90,8 @@ static bool next_of_day(const struct cron *cron, int64_t second, int64_t *ret)
     return true;
 }
 
-// The first fitting local time at or after `local_s`; false: none until YEAR_MAX. A day on which nothing
-// fits can last 40 years (29 February on a given weekday), which are 40 steps.
+// Finds the first matching local time at or after `local_s`. Returns false if there is none up to YEAR_MAX.
+// The longest search is 40 years (29 February on a given weekday), which takes 40 steps.
 static bool next_local(const struct cron *cron, int64_t local_s, int64_t *ret)
 {
     int64_t day = calendar_floor_divide(local_s, CALENDAR_DAY_S);
@@ -114,7 +114,7 @@ static bool next_local(const struct cron *cron, int64_t local_s, int64_t *ret)
     return true;
 }
 
-static bool next_fitting(struct walk *walk, int64_t local_s, int64_t *ret)
+static bool next_match(struct walk *walk, int64_t local_s, int64_t *ret)
 {
     if (local_s < walk->from_s || local_s > walk->found_s) {
         if (!next_local(walk->cron, local_s, &walk->found_s))
@@ -125,17 +125,19 @@ static bool next_fitting(struct walk *walk, int64_t local_s, int64_t *ret)
     return true;
 }
 
-// Does the jump at the start of the period swallow a fitting local time?
+// Returns true if the job fires at the start of the period because the DST jump there skips a matching local
+// time.
 static bool gap_fires(struct walk *walk, const struct zone_period *period)
 {
     int64_t local_s;
     if (walk->cron->is_real_time || walk->rules.skip_in_gap || period->before_s >= period->utc_offset_s)
         return false;
-    return next_fitting(walk, period->start_s + period->before_s, &local_s) &&
+    return next_match(walk, period->start_s + period->before_s, &local_s) &&
            local_s < period->start_s + period->utc_offset_s;
 }
 
-// From which local time on a due time counts at `at_s`: not again what the clock has shown before.
+// Returns the local time at which to start searching from `at_s`, excluding repeated times that must not fire
+// again.
 static int64_t first_local(const struct walk *walk, const struct zone_period *period, int64_t at_s)
 {
     int64_t local_s = at_s + period->utc_offset_s;
@@ -151,7 +153,7 @@ static bool next_in_period(struct walk *walk, const struct zone_period *period, 
         *ret = at_s;
         return true;
     }
-    if (!next_fitting(walk, first_local(walk, period, at_s), &local_s))
+    if (!next_match(walk, first_local(walk, period, at_s), &local_s))
         return false;
     if (local_s - period->utc_offset_s >= period->end_s)
         return false;
@@ -159,7 +161,7 @@ static bool next_in_period(struct walk *walk, const struct zone_period *period, 
     return true;
 }
 
-// The first whole second after a time, within what has due times at all.
+// Returns the first whole second after `after_ms`, clamped to the supported range.
 static int64_t second_after(int64_t after_ms)
 {
     int64_t bounded_ms = MAX_OF(MIN_OF(after_ms, LIMIT_WALL_MS_MAX), -1);
@@ -171,14 +173,14 @@ bool cron_next(const struct cron *cron, const struct zone *zone, struct trigger_
 {
     struct walk walk = {cron, zone, rules, 1, 0};
     int64_t at_s = second_after(after_ms);
-    int64_t fitting_s, due_s;
+    int64_t match_s, due_s;
     struct zone_period period = zone_period_at(zone, at_s);
     while (at_s <= LIMIT_WALL_MS_MAX / 1000) {
-        // No offset is larger than a day or so: nothing can happen long before the next fitting
-        // local time. This skips years of transitions for 29 February.
-        if (!next_fitting(&walk, at_s - ZONE_OFFSET_S_MAX, &fitting_s))
+        // UTC offsets are bounded, so nothing is due long before the next matching local time. For 29
+        // February this skips years of zone transitions.
+        if (!next_match(&walk, at_s - ZONE_OFFSET_S_MAX, &match_s))
             return false;
-        at_s = MAX_OF(at_s, fitting_s - ZONE_OFFSET_S_MAX);
+        at_s = MAX_OF(at_s, match_s - ZONE_OFFSET_S_MAX);
         period = zone_period_forward(zone, &period, at_s);
         if (next_in_period(&walk, &period, at_s, &due_s)) {
             if (due_s > LIMIT_WALL_MS_MAX / 1000)
@@ -205,7 +207,7 @@ bool cron_is_moved(const struct cron *cron, const struct zone *zone, struct trig
     return next_local(cron, due_s + period.before_s, ret_local_s);
 }
 
-// How many fitting seconds of a day lie before `second` (0-86400).
+// Returns the number of matching seconds of a day before `second` (0-86400).
 static int64_t count_of_day(const struct cron *cron, int64_t second)
 {
     int64_t hour = second / HOUR_S, minute = second / MINUTE_S % 60;
@@ -220,7 +222,7 @@ static int64_t count_of_day(const struct cron *cron, int64_t second)
     return count;
 }
 
-// How many fitting local times lie in [from_s, to_s).
+// Returns the number of matching local times in [from_s, to_s).
 static int64_t count_local(const struct cron *cron, int64_t from_s, int64_t to_s)
 {
     if (from_s >= to_s)
@@ -257,7 +259,7 @@ uint64_t cron_count(const struct cron *cron, const struct zone *zone, struct tri
         int64_t stop_s = MIN_OF(end_s, period.end_s);
         int64_t local_s = first_local(&walk, &period, at_s);
         if (at_s == period.start_s && gap_fires(&walk, &period)) {
-            count++; // the second of the jump itself, whether or not it also fits
+            count++; // the instant of the jump counts once, even if it also matches
             local_s++;
         }
         count += count_local(cron, local_s, stop_s + period.utc_offset_s);

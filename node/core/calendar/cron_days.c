@@ -12,13 +12,13 @@ static uint32_t bit(int32_t day)
     return 1u << day;
 }
 
-// Weekdays as bits 0 Sunday ... 6, turned so that bit 0 stands for `weekday`.
-static uint32_t turned(uint32_t weekdays, int32_t weekday)
+// Rotates a weekday bit set (bit 0 = Sunday) so that bit 0 stands for `weekday`.
+static uint32_t rotate(uint32_t weekdays, int32_t weekday)
 {
     return (weekdays << WEEK | weekdays) >> weekday & 0x7f;
 }
 
-// The workday nearest to a day that the month has.
+// Returns the workday nearest to `day` within the same month.
 static int32_t nearest_workday(int32_t day, int32_t length, int32_t first_weekday)
 {
     int32_t weekday = (first_weekday + day - 1) % WEEK;
@@ -46,12 +46,12 @@ static uint32_t by_day(const struct cron_days *days, int32_t length, int32_t fir
 
 static uint32_t by_weekday(const struct cron_days *days, int32_t length, int32_t first_weekday)
 {
-    uint32_t week = turned(days->weekdays, first_weekday);
+    uint32_t week = rotate(days->weekdays, first_weekday);
     uint32_t found = week << 1 | week << 8 | week << 15 | week << 22 | week << 29;
     for (int32_t i = 0; i < CRON_DAYS_NTH_MAX; i++)
-        found |= turned(days->nth_weekdays[i], first_weekday) << (1 + WEEK * i);
-    int32_t last_week = length - WEEK + 1; // its first day
-    return found | turned(days->last_weekdays, (first_weekday + last_week - 1) % WEEK) << last_week;
+        found |= rotate(days->nth_weekdays[i], first_weekday) << (1 + WEEK * i);
+    int32_t last_week = length - WEEK + 1; // first of the last seven days
+    return found | rotate(days->last_weekdays, (first_weekday + last_week - 1) % WEEK) << last_week;
 }
 
 bool cron_days_is_either(const struct cron_days *days)
@@ -67,7 +67,7 @@ uint32_t cron_days_of_month(const struct cron_days *days, int32_t length, int32_
     return (cron_days_is_either(days) ? left | right : left & right) & month;
 }
 
-static bool comes_in(const struct cron_days *days, int32_t length)
+static bool can_match_in(const struct cron_days *days, int32_t length)
 {
     for (int32_t weekday = 0; weekday < WEEK; weekday++)
         if (cron_days_of_month(days, length, weekday))
@@ -75,12 +75,14 @@ static bool comes_in(const struct cron_days *days, int32_t length)
     return false;
 }
 
-// Every month begins on every weekday in some year of the 400, in leap years as in the others.
-bool cron_days_come(const struct cron_days *days)
+// In the 400-year cycle every month starts on every weekday, in both leap and common years, so all cases
+// occur.
+bool cron_days_can_match(const struct cron_days *days)
 {
     const int32_t common_year = 2023;
     for (int32_t month = 1; month <= 12; month++)
-        if ((days->months >> month & 1) && comes_in(days, calendar_month_length(common_year, month)))
+        if ((days->months >> month & 1) && can_match_in(days, calendar_month_length(common_year, month)))
             return true;
-    return (days->months >> FEBRUARY & 1) && comes_in(days, calendar_month_length(common_year + 1, FEBRUARY));
+    return (days->months >> FEBRUARY & 1) &&
+           can_match_in(days, calendar_month_length(common_year + 1, FEBRUARY));
 }

@@ -1,19 +1,18 @@
-// cron_field.h - one field of a cron expression, read into sets of values.
+// cron_field.h - parses one field of a cron expression into bit sets.
 //
-// A field is a list, cut by commas, of
-//   `*`, with a step `*/5`; in the two day fields `?` is the same
-//   value, range `1-5`, also around the end (`FRI-MON`, `22-2`), with a step `10-40/10`; `3/4`: from 3 on
+// A field is a comma-separated list of:
+//   `*`, optionally with a step: `*/5`; in the two day fields `?` means the same
+//   a value or range: `1-5`, wrapping `FRI-MON` or `22-2`, with a step `10-40/10`; `3/4` steps from 3 onwards
 //   day of month only: `L`, `L-3` (days before the last), `15W`, `LW`, `L-3W`   (cron_days.h)
 //   day of week only: `5L`, `FRIL`, `MON#2`, `5#3`                              (cron_days.h)
-//   H  one value, the same for ever for this job; `H(0-29)` one of a range; `H/15` and `H(0-29)/10` every
-//      15th from a value among the first 15 on. So a thousand jobs with `H * * * *` do not meet.
-//   ~  H as OpenBSD and cronie write it: `0~29`, `~29`, `30~`, `~`, `0~59/15`. They draw anew at each start.
-// Months and weekdays have names too, whole or from three letters on; in any case, like L, W and H. The day
-// of week may begin with a + (cron_days.h).
+//   H  a fixed value hashed from the job name, to spread load; `H(0-29)` picks within a range; `H/15` and
+//      `H(0-29)/10` step from a hashed start
+//   ~  H in OpenBSD and cronie syntax: `0~29`, `~29`, `30~`, `~`, `0~59/15` (those pick again at each start)
+// Month and weekday names may be shortened to three letters. Names, L, W and H are case-insensitive. The day
+// of week may start with + (cron_days.h).
 //
-// H is BLAKE2b of (job name, field) modulo the count of values, so all nodes agree, the fields of one job
-// differ, and nothing but a new name of the job changes it. Day of month: without a range of its own H stays
-// within 1-28, which every month has.
+// H is BLAKE2b(job name, field) modulo the number of values, so it is the same on all nodes and changes only
+// if the job is renamed. For the day of month, H without a range stays within 1-28.
 #ifndef NODE_CORE_CALENDAR_CRON_FIELD_H
 #define NODE_CORE_CALENDAR_CRON_FIELD_H
 
@@ -30,7 +29,7 @@ enum cron_field_kind {
     CRON_FIELD_COUNT,
 };
 
-// Where it stands in the expression: [start, end). Columns count from the beginning of `text`.
+// The field's position in the expression, as [start, end). Error columns are relative to `text`.
 struct cron_field_text {
     const char *text;
     size_t start;
@@ -38,15 +37,15 @@ struct cron_field_text {
 };
 
 struct cron_field {
-    uint64_t values;   // bit n: the value n
-    uint32_t from_end; // these five as in struct cron_days
+    uint64_t values;   // bit n stands for the value n
+    uint32_t from_end; // this and the next four fields are as in struct cron_days
     uint32_t workdays;
     uint32_t workdays_from_end;
     uint8_t last_weekdays;
     uint8_t nth_weekdays[CRON_DAYS_NTH_MAX];
-    bool is_free;           // has a * or ?
-    bool is_spread;         // has an H or ~
-    bool is_stepped_spread; // has an H/n over all values: a shifted */n
+    bool is_free;           // contains * or ?
+    bool is_spread;         // contains H or ~
+    bool is_stepped_spread; // contains H/n without a range, which acts like a shifted */n
     bool has_tilde;
     bool has_plus;
 };

@@ -9,10 +9,10 @@
 enum {
     QUOTE_SIZE_MAX = 20,
     YEAR_INDEX = CRON_FIELD_COUNT,
-    SPAN_COUNT_MAX = YEAR_INDEX + 2, // one more than an expression has tells that there are too many
+    SPAN_COUNT_MAX = YEAR_INDEX + 2, // one extra, to detect too many fields
 };
 
-// Cuts the text at blanks.
+// Splits the text at spaces and tabs. Returns the number of fields.
 static size_t split(const char *text, struct cron_field_text *spans)
 {
     size_t count = 0;
@@ -65,8 +65,9 @@ static bool is_one_bit(uint32_t bits)
     return (bits & (bits - 1)) == 0;
 }
 
-// The usual reason: days that none of the months has. Else days of the two fields that never meet.
-static bool refuse_never(const struct cron_days *days, size_t column, struct trigger_error *ret_error)
+// Explains why an expression can never match: its months are too short for its days, or its two day fields
+// never coincide.
+static bool fail_never(const struct cron_days *days, size_t column, struct trigger_error *ret_error)
 {
     static const uint32_t long_months = 1 << 1 | 1 << 3 | 1 << 5 | 1 << 7 | 1 << 8 | 1 << 10 | 1 << 12;
     int32_t length = days->months & long_months ? 31 : days->months == 1 << 2 ? 29 : 30;
@@ -76,14 +77,13 @@ static bool refuse_never(const struct cron_days *days, size_t column, struct tri
         (!numbers || __builtin_ctz(numbers) > length) && (!before || __builtin_ctz(before) >= length);
     if (!is_beyond)
         return trigger_error_set(ret_error, column,
-                                 "it can never fire: no month it names has a day that fits both day fields");
+                                 "never fires: no day in the given months matches both day fields");
     if (numbers)
         return trigger_error_set(
-            ret_error, column, "it can never fire: the %s it names %s at most %d days, so day %d never comes",
+            ret_error, column, "never fires: the given %s %s at most %d days, so there is no day %d",
             is_one ? "month" : "months", is_one ? "has" : "have", (int)length, __builtin_ctz(numbers));
     return trigger_error_set(
-        ret_error, column,
-        "it can never fire: the %s it names %s at most %d days, so no day is %d before the last",
+        ret_error, column, "never fires: the given %s %s at most %d days, so no day is %d before the last",
         is_one ? "month" : "months", is_one ? "has" : "have", (int)length, __builtin_ctz(before));
 }
 
@@ -93,7 +93,7 @@ static bool check_count(const char *text, const struct cron_field_text *spans, s
     bool is_over = count == SPAN_COUNT_MAX;
     if (is_over || count < CRON_FIELD_COUNT - 1)
         return trigger_error_set(ret_error, is_over ? spans[count - 1].start + 1 : strlen(text) + 1,
-                                 "%s fields; allowed are 5 (minute, hour, day of month, month, day of week), "
+                                 "%s fields; expected 5 (minute, hour, day of month, month, day of week), "
                                  "6 (second first) or 7 (then * for the year)",
                                  is_over ? "too many" : "too few");
     if (count <= YEAR_INDEX)
@@ -101,11 +101,10 @@ static bool check_count(const char *text, const struct cron_field_text *spans, s
     const char *year = text + spans[YEAR_INDEX].start;
     size_t size = spans[YEAR_INDEX].end - spans[YEAR_INDEX].start;
     return (size == 1 && *year == '*') ||
-           trigger_error_set(
-               ret_error, spans[YEAR_INDEX].start + 1,
-               "year: '%.*s' is not *; a job is held to some years by --not-before and --not-after "
-               "(not_before: and not_after: in a job file)",
-               trigger_error_quoted(year, size, QUOTE_SIZE_MAX), year);
+           trigger_error_set(ret_error, spans[YEAR_INDEX].start + 1,
+                             "year: '%.*s' is not *; to limit the years, use --not-before and --not-after "
+                             "(not_before: and not_after: in a job file)",
+                             trigger_error_quoted(year, size, QUOTE_SIZE_MAX), year);
 }
 
 static bool parse_fields(const char *text, const char *job_name, struct cron *ret,
@@ -121,8 +120,8 @@ static bool parse_fields(const char *text, const char *job_name, struct cron *re
         if (!cron_field_read((enum cron_field_kind)i, &spans[i - skipped], job_name, &fields[i], ret_error))
             return false;
     struct cron cron = cron_of(fields);
-    if (!cron_days_come(&cron.days))
-        return refuse_never(&cron.days, spans[CRON_FIELD_DAY - skipped].start + 1, ret_error);
+    if (!cron_days_can_match(&cron.days))
+        return fail_never(&cron.days, spans[CRON_FIELD_DAY - skipped].start + 1, ret_error);
     *ret = cron;
     return true;
 }
@@ -148,12 +147,12 @@ static bool parse_name(const char *text, size_t start, struct cron *ret, struct 
             return parse_fields(names[i][1], "", ret, ret_error);
     if (is_every || is_word(name, size, "@REBOOT"))
         return trigger_error_set(
-            ret_error, start + 1, "'%.*s' is not a time of the calendar but a trigger of another kind (%s)",
+            ret_error, start + 1, "'%.*s' is not a cron expression but a separate kind of trigger (%s)",
             trigger_error_quoted(name, size, QUOTE_SIZE_MAX), name, is_every ? "every" : "boot");
     return trigger_error_set(
         ret_error, start + 1,
-        "'%.*s' is not known; allowed are @yearly @annually @monthly @weekly @daily "
-        "@midnight @hourly @every_minute, and @every DUR and @reboot as triggers of their own",
+        "'%.*s' is unknown; expected @yearly @annually @monthly @weekly @daily "
+        "@midnight @hourly @every_minute, and @every DUR and @reboot as separate triggers",
         trigger_error_quoted(name, size, QUOTE_SIZE_MAX), name);
 }
 
@@ -167,9 +166,9 @@ bool cron_parse(const char *text, const char *job_name, struct cron *ret, struct
     while (ascii_is_blank(text[start]))
         start++;
     if (ascii_begins_with(text + start, "TZ=") || ascii_begins_with(text + start, "CRON_TZ="))
-        return trigger_error_set(ret_error, start + 1,
-                                 "a time zone does not belong into the expression; give it as --zone "
-                                 "(zone: in a job file)");
+        return trigger_error_set(
+            ret_error, start + 1,
+            "a cron expression cannot contain a time zone; use --zone (zone: in a job file)");
     return text[start] == '@' ? parse_name(text, start, ret, ret_error)
                               : parse_fields(text, job_name, ret, ret_error);
 }

@@ -6,15 +6,15 @@
 #include "proto/reason.h"
 
 struct blackout {
-    struct trigger *starts; // owned; NULL: one stretch from from_ms on
+    struct trigger *starts; // owned; recurring start times, or NULL for a single blackout at from_ms
     int64_t from_ms;
     int64_t length_ms;
 };
 
 struct due {
     struct trigger *trigger; // owned
-    int64_t after_ms;        // due times are later than this
-    int64_t last_ms;         // and not later than this
+    int64_t after_ms;        // exclusive lower bound of due times
+    int64_t last_ms;         // inclusive upper bound of due times
     size_t blackout_count;
     struct blackout blackouts[];
 };
@@ -88,8 +88,8 @@ static int open_blackouts(const struct definition *definition, const struct zone
     return 0;
 }
 
-// The due time of this number, counted from 1 after `after_ms`. The span is doubled until it holds enough,
-// because counting takes time by the length of the span.
+// Returns the `number`-th due time after `after_ms`, counting from 1. The search span is doubled as needed,
+// because counting costs time in proportion to the span.
 static int64_t nth_ms(const struct trigger *trigger, int64_t after_ms, uint64_t number)
 {
     int64_t last_ms = LIMIT_WALL_MS_MAX, span_ms = 24LL * 3600 * 1000;
@@ -191,11 +191,11 @@ int64_t due_period_ms(const struct due *due, int64_t around_ms)
     return trigger_period_ms(due->trigger, around_ms);
 }
 
-uint64_t due_count_between(const struct due *due, int64_t after_ms, int64_t until_ms, uint64_t most,
+uint64_t due_count_between(const struct due *due, int64_t after_ms, int64_t until_ms, uint64_t max,
                            int64_t *ret_last_ms)
 {
     return trigger_count_between(due->trigger, MAX_OF(after_ms, due->after_ms),
-                                 MIN_OF(until_ms, due->last_ms), most, ret_last_ms);
+                                 MIN_OF(until_ms, due->last_ms), max, ret_last_ms);
 }
 
 const struct trigger *due_trigger(const struct due *due)
@@ -203,7 +203,7 @@ const struct trigger *due_trigger(const struct due *due)
     return due->trigger;
 }
 
-// The last start of this blackout at or before an instant is the one that ends last.
+// Finds the latest start of this blackout whose window contains `at_ms`. Returns false if there is none.
 static bool last_start_ms(const struct blackout *blackout, int64_t at_ms, int64_t *ret_start_ms)
 {
     int64_t start_ms = blackout->from_ms;
@@ -216,7 +216,7 @@ static bool last_start_ms(const struct blackout *blackout, int64_t at_ms, int64_
     return true;
 }
 
-// Of the blackouts that hold the instant: where the first began, and where the last ends.
+// Finds the earliest start and latest end of the blackouts that contain `at_ms`. Returns false if none does.
 static bool find_blackouts(const struct due *due, int64_t at_ms, int64_t *ret_start_ms, int64_t *ret_end_ms)
 {
     bool is_found = false;
@@ -249,9 +249,9 @@ bool due_next_blackout(const struct due *due, int64_t after_ms, int64_t *ret_sta
     bool is_found = false;
     for (size_t i = 0; i < due->blackout_count; i++) {
         int64_t start_ms = due->blackouts[i].from_ms;
-        bool comes = due->blackouts[i].starts ? trigger_next(due->blackouts[i].starts, after_ms, &start_ms)
-                                              : start_ms > after_ms;
-        if (!comes)
+        bool has_next = due->blackouts[i].starts ? trigger_next(due->blackouts[i].starts, after_ms, &start_ms)
+                                                 : start_ms > after_ms;
+        if (!has_next)
             continue;
         *ret_start_ms = is_found ? MIN_OF(*ret_start_ms, start_ms) : start_ms;
         is_found = true;

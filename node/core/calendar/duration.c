@@ -21,7 +21,7 @@ static const struct unit units[] = {
     {"ms", 1},
 };
 
-#define UNITS_TEXT "allowed are numbers with w d h m s ms, such as 90s, 2h30m, 250ms"
+#define UNITS_TEXT "use numbers with w d h m s ms, such as 90s, 2h30m, 250ms"
 
 static size_t letters_at(const char *text)
 {
@@ -39,10 +39,10 @@ static bool read_number(const char *text, size_t *at, uint64_t *ret, struct trig
         value = MIN_OF(value * 10 + (uint64_t)(text[*at] - '0'), (uint64_t)LIMIT_PERIOD_MS_MAX + 1);
     if (*at == start)
         return trigger_error_set(ret_error, start + 1, "%s; " UNITS_TEXT,
-                                 text[start] ? "a number belongs here" : "a duration is missing");
+                                 text[start] ? "expected a number" : "a duration is missing");
     if (text[*at] == '.' || text[*at] == ',')
         return trigger_error_set(ret_error, *at + 1,
-                                 "only whole numbers are understood; write 1h30m for one and a half hours");
+                                 "only whole numbers are allowed; write 1h30m for one and a half hours");
     *ret = value;
     return true;
 }
@@ -68,7 +68,7 @@ bool duration_parse(const char *text, uint64_t *ret_ms, struct trigger_error *re
         return trigger_error_set(ret_error, LIMIT_TIME_TEXT_SIZE_MAX + 1,
                                  "too long for a duration; " UNITS_TEXT);
     uint64_t total_ms = 0;
-    size_t at = 0, next_unit = 0; // units from here on are still free
+    size_t at = 0, next_unit = 0; // index of the largest unit still allowed
     do {
         size_t start = at, unit;
         uint64_t number;
@@ -79,11 +79,10 @@ bool duration_parse(const char *text, uint64_t *ret_ms, struct trigger_error *re
             return false;
         if (unit < next_unit)
             return trigger_error_set(ret_error, unit_at + 1,
-                                     "larger units come first and each comes once, as in 1d12h");
-        // Neither overflows: a number is at most one more than ten years of milliseconds.
+                                     "put larger units first and use each only once, as in 1d12h");
+        // This cannot overflow, because read_number() saturates just above LIMIT_PERIOD_MS_MAX.
         if (number > (LIMIT_PERIOD_MS_MAX - total_ms) / units[unit].ms)
-            return trigger_error_set(ret_error, start + 1,
-                                     "longer than ten years (3660d), the longest allowed");
+            return trigger_error_set(ret_error, start + 1, "longer than the maximum of ten years (3660d)");
         total_ms += number * units[unit].ms;
         next_unit = unit + 1;
     } while (text[at]);

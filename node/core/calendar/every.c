@@ -6,9 +6,9 @@
 bool every_init(uint64_t period_ms, int64_t anchor_ms, struct every *ret, struct trigger_error *ret_error)
 {
     if (period_ms < LIMIT_PERIOD_MS_MIN)
-        return trigger_error_set(ret_error, 0, "the period is shorter than 1s; allowed are 1s to 3660d");
+        return trigger_error_set(ret_error, 0, "the period is shorter than 1s; expected 1s to 3660d");
     if (period_ms > LIMIT_PERIOD_MS_MAX)
-        return trigger_error_set(ret_error, 0, "the period is longer than 3660d; allowed are 1s to 3660d");
+        return trigger_error_set(ret_error, 0, "the period is longer than 3660d; expected 1s to 3660d");
     int64_t period = (int64_t)period_ms;
     *ret = (struct every){.period_ms = period, .phase_ms = calendar_floor_modulo(anchor_ms, period)};
     return true;
@@ -19,7 +19,7 @@ static int64_t bounded(int64_t time_ms)
     return MAX_OF(MIN_OF(time_ms, LIMIT_WALL_MS_MAX), -1);
 }
 
-// How many periods have begun since the phase, at or before the time. Negative before the first.
+// Returns the index of the period that contains `time_ms`. Period 0 starts at phase_ms.
 static int64_t periods_until(const struct every *every, int64_t time_ms)
 {
     return calendar_floor_divide(bounded(time_ms) - every->phase_ms, every->period_ms);

@@ -1,8 +1,8 @@
-// every.h - due times at a fixed distance: anchor + k * period, for every whole k.
+// every.h - the interval trigger: fires at anchor + k * period for every integer k.
 //
-// The anchor fixes the phase only: due times before it exist too. So a job keeps its phase wherever
-// and whenever it is computed, whoever owns it. Unix milliseconds, UTC: no clock change touches them.
-// Due times lie within 0 ... LIMIT_WALL_MS_MAX; any int64 may be asked about.
+// The anchor only sets the phase, so there are also due times before it, and every node computes the same
+// ones. Times are Unix milliseconds and are not affected by DST. Due times range from 0 to LIMIT_WALL_MS_MAX;
+// any int64 is a valid argument.
 #ifndef NODE_CORE_CALENDAR_EVERY_H
 #define NODE_CORE_CALENDAR_EVERY_H
 
@@ -13,13 +13,13 @@ struct every {
     int64_t phase_ms; // 0 ... period_ms - 1
 };
 
-// Refuses a period outside LIMIT_PERIOD_MS_MIN ... LIMIT_PERIOD_MS_MAX.
+// Initializes an interval. Fails if the period is outside LIMIT_PERIOD_MS_MIN to LIMIT_PERIOD_MS_MAX.
 bool every_init(uint64_t period_ms, int64_t anchor_ms, struct every *ret,
                 struct trigger_error *ret_error) WARN_UNUSED;
 
-// The first due time strictly after `after_ms`; false: none before LIMIT_WALL_MS_MAX.
+// Finds the first due time after `after_ms`. Returns false if there is none up to LIMIT_WALL_MS_MAX.
 bool every_next(const struct every *every, int64_t after_ms, int64_t *ret_due_ms);
-// How many due times lie in (after_ms, until_ms].
+// Returns the number of due times in (after_ms, until_ms].
 uint64_t every_count(const struct every *every, int64_t after_ms, int64_t until_ms);
 
 #endif

@@ -14,106 +14,106 @@ enum {
     YEAR_MAX = 2490,
 };
 
-struct reading {
+struct parser {
     const char *text;
     size_t at;
     struct trigger_error *error;
 };
 
-static bool take(struct reading *reading, char wanted)
+static bool consume(struct parser *parser, char wanted)
 {
-    if (reading->text[reading->at] != wanted)
+    if (parser->text[parser->at] != wanted)
         return false;
-    reading->at++;
+    parser->at++;
     return true;
 }
 
-static bool expect(struct reading *reading, char wanted)
+static bool expect(struct parser *parser, char wanted)
 {
-    if (take(reading, wanted))
+    if (consume(parser, wanted))
         return true;
-    return trigger_error_set(reading->error, reading->at + 1, "'%c' belongs here; " FORM_TEXT, wanted);
+    return trigger_error_set(parser->error, parser->at + 1, "expected '%c'; " FORM_TEXT, wanted);
 }
 
-// Exactly `digits` digits, within [low, high].
-static bool read_number(struct reading *reading, size_t digits, int32_t low, int32_t high, int32_t *ret)
+// Reads exactly `digits` digits, whose value must be in [low, high].
+static bool read_number(struct parser *parser, size_t digits, int32_t low, int32_t high, int32_t *ret)
 {
-    size_t start = reading->at;
+    size_t start = parser->at;
     int32_t value = 0;
     for (size_t i = 0; i < digits; i++) {
-        if (!ascii_is_digit(reading->text[reading->at]))
-            return trigger_error_set(reading->error, reading->at + 1, "a digit belongs here; " FORM_TEXT);
-        value = value * 10 + (reading->text[reading->at++] - '0');
+        if (!ascii_is_digit(parser->text[parser->at]))
+            return trigger_error_set(parser->error, parser->at + 1, "expected a digit; " FORM_TEXT);
+        value = value * 10 + (parser->text[parser->at++] - '0');
     }
     if (value < low || value > high)
-        return trigger_error_set(reading->error, start + 1, "%0*d is out of range; allowed are %0*d-%0*d",
+        return trigger_error_set(parser->error, start + 1, "%0*d is out of range; expected %0*d-%0*d",
                                  (int)digits, (int)value, (int)digits, (int)low, (int)digits, (int)high);
     *ret = value;
     return true;
 }
 
-static bool read_date(struct reading *reading, int64_t *ret_days)
+static bool read_date(struct parser *parser, int64_t *ret_days)
 {
     struct calendar_date date;
-    if (!read_number(reading, 4, YEAR_MIN, YEAR_MAX, &date.year) || !expect(reading, '-') ||
-        !read_number(reading, 2, 1, 12, &date.month) || !expect(reading, '-') ||
-        !read_number(reading, 2, 1, calendar_month_length(date.year, date.month), &date.day))
+    if (!read_number(parser, 4, YEAR_MIN, YEAR_MAX, &date.year) || !expect(parser, '-') ||
+        !read_number(parser, 2, 1, 12, &date.month) || !expect(parser, '-') ||
+        !read_number(parser, 2, 1, calendar_month_length(date.year, date.month), &date.day))
         return false;
     *ret_days = calendar_days_of(date);
     return true;
 }
 
-// One to three digits after the point.
-static bool read_fraction(struct reading *reading, int32_t *ret_ms)
+// Reads one to three fractional digits as milliseconds.
+static bool read_fraction(struct parser *parser, int32_t *ret_ms)
 {
     int32_t ms = 0;
     size_t digits = 0;
-    for (; ascii_is_digit(reading->text[reading->at]); digits++, reading->at++)
+    for (; ascii_is_digit(parser->text[parser->at]); digits++, parser->at++)
         if (digits < 3)
-            ms = ms * 10 + (reading->text[reading->at] - '0');
+            ms = ms * 10 + (parser->text[parser->at] - '0');
     if (digits < 1 || digits > 3)
-        return trigger_error_set(reading->error, reading->at + 1,
-                                 "1 to 3 digits belong behind the point: milliseconds are the finest");
+        return trigger_error_set(parser->error, parser->at + 1,
+                                 "expected 1 to 3 digits after the decimal point (milliseconds)");
     for (; digits < 3; digits++)
         ms *= 10;
     *ret_ms = ms;
     return true;
 }
 
-static bool read_time(struct reading *reading, int64_t *ret_ms)
+static bool read_time(struct parser *parser, int64_t *ret_ms)
 {
     int32_t hour, minute, second = 0, ms = 0;
-    if (!read_number(reading, 2, 0, 23, &hour) || !expect(reading, ':') ||
-        !read_number(reading, 2, 0, 59, &minute))
+    if (!read_number(parser, 2, 0, 23, &hour) || !expect(parser, ':') ||
+        !read_number(parser, 2, 0, 59, &minute))
         return false;
-    if (take(reading, ':')) {
-        if (strncmp(reading->text + reading->at, "60", 2) == 0)
-            return trigger_error_set(reading->error, reading->at + 1,
-                                     "a leap second is not an instant of unix time; write 59");
-        if (!read_number(reading, 2, 0, 59, &second))
+    if (consume(parser, ':')) {
+        if (strncmp(parser->text + parser->at, "60", 2) == 0)
+            return trigger_error_set(parser->error, parser->at + 1,
+                                     "leap seconds are not supported; write 59");
+        if (!read_number(parser, 2, 0, 59, &second))
             return false;
-        if (take(reading, '.') && !read_fraction(reading, &ms))
+        if (consume(parser, '.') && !read_fraction(parser, &ms))
             return false;
     }
     *ret_ms = (hour * 3600LL + minute * 60LL + second) * 1000 + ms;
     return true;
 }
 
-// Z, +hh:mm or +hh:mm:ss; false: the text is refused.
-static bool read_offset(struct reading *reading, int64_t *ret_ms)
+// Reads a UTC offset: Z, +hh:mm or +hh:mm:ss. Returns false on a syntax error.
+static bool read_offset(struct parser *parser, int64_t *ret_ms)
 {
     int32_t hours, minutes, seconds = 0;
-    if (take(reading, 'Z') || take(reading, 'z')) {
+    if (consume(parser, 'Z') || consume(parser, 'z')) {
         *ret_ms = 0;
         return true;
     }
-    bool west = take(reading, '-');
-    if (!west && !take(reading, '+'))
-        return trigger_error_set(reading->error, reading->at + 1, "this does not belong here; " FORM_TEXT);
-    if (!read_number(reading, 2, 0, 23, &hours) || !expect(reading, ':') ||
-        !read_number(reading, 2, 0, 59, &minutes))
+    bool west = consume(parser, '-');
+    if (!west && !consume(parser, '+'))
+        return trigger_error_set(parser->error, parser->at + 1, "unexpected character; " FORM_TEXT);
+    if (!read_number(parser, 2, 0, 23, &hours) || !expect(parser, ':') ||
+        !read_number(parser, 2, 0, 59, &minutes))
         return false;
-    if (take(reading, ':') && !read_number(reading, 2, 0, 59, &seconds))
+    if (consume(parser, ':') && !read_number(parser, 2, 0, 59, &seconds))
         return false;
     int64_t offset_ms = (hours * 3600LL + minutes * 60LL + seconds) * 1000;
     *ret_ms = west ? -offset_ms : offset_ms;
@@ -134,25 +134,25 @@ static struct instant instant_in_zone(int64_t local_ms, const struct zone *zone)
 bool instant_parse(const char *text, const struct zone *zone, struct instant *ret,
                    struct trigger_error *ret_error)
 {
-    struct reading reading = {text, 0, ret_error};
+    struct parser parser = {text, 0, ret_error};
     int64_t days, time_ms, offset_ms;
-    if (!read_date(&reading, &days))
+    if (!read_date(&parser, &days))
         return false;
-    if (!take(&reading, 'T') && !take(&reading, 't') && !take(&reading, ' '))
-        return trigger_error_set(ret_error, reading.at + 1, "a time of day belongs here; " FORM_TEXT);
-    if (!read_time(&reading, &time_ms))
+    if (!consume(&parser, 'T') && !consume(&parser, 't') && !consume(&parser, ' '))
+        return trigger_error_set(ret_error, parser.at + 1, "expected a time of day; " FORM_TEXT);
+    if (!read_time(&parser, &time_ms))
         return false;
     int64_t local_ms = days * CALENDAR_DAY_S * 1000 + time_ms;
     struct instant instant = {.kind = ZONE_UNIQUE, .local_s = calendar_floor_divide(local_ms, 1000)};
-    if (text[reading.at]) {
-        if (!read_offset(&reading, &offset_ms))
+    if (text[parser.at]) {
+        if (!read_offset(&parser, &offset_ms))
             return false;
         instant.ms = instant.other_ms = local_ms - offset_ms;
     } else {
         instant = instant_in_zone(local_ms, zone);
     }
-    if (text[reading.at])
-        return trigger_error_set(ret_error, reading.at + 1, "the text should end here; " FORM_TEXT);
+    if (text[parser.at])
+        return trigger_error_set(ret_error, parser.at + 1, "unexpected text at the end; " FORM_TEXT);
     if (instant.ms < 0 || instant.other_ms > LIMIT_WALL_MS_MAX)
         return trigger_error_set(ret_error, 1, "outside the years %d-%d in UTC", YEAR_MIN, YEAR_MAX);
     *ret = instant;

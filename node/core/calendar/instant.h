@@ -1,9 +1,9 @@
-// instant.h - points in time as people and programs write them.
+// instant.h - parses and prints timestamps.
 //
-// RFC 3339 (`2027-03-28T01:30:00.250+01:00`, `...Z`) and its shorter relatives: a blank for the T,
-// no seconds, no offset. A text without an offset is a local time of a zone; one that the zone's
-// clock shows twice or never is reported as such. Milliseconds are the finest; a leap second is
-// refused, because unix time has none. Instants lie within 0 ... LIMIT_WALL_MS_MAX.
+// Accepts RFC 3339 (`2027-03-28T01:30:00.250+01:00`, `...Z`), optionally with a space for the T and without
+// seconds or offset. A text without an offset is a local time in the given zone, and the result says if DST
+// makes it ambiguous or nonexistent. Precision is one millisecond. Leap seconds are rejected because Unix
+// time has none. Values range from 0 to LIMIT_WALL_MS_MAX.
 #ifndef NODE_CORE_CALENDAR_INSTANT_H
 #define NODE_CORE_CALENDAR_INSTANT_H
 
@@ -12,17 +12,17 @@
 #include "proto/time_text.h"
 
 struct instant {
-    int64_t ms;                // what is meant; in a gap: right after the jump; in an overlap: the first
-    int64_t other_ms;          // overlap: the second; otherwise the same as ms
+    int64_t ms;       // Unix time; for a DST gap the end of the gap, for an overlap the first occurrence
+    int64_t other_ms; // the second occurrence in a DST overlap; otherwise equal to `ms`
     enum zone_local_kind kind; // always ZONE_UNIQUE for a text with an offset
-    int64_t local_s;           // what was written, on the wall: seconds since 1970-01-01T00:00:00
+    int64_t local_s;           // the local time as written, in seconds since 1970-01-01T00:00:00
 };
 
 bool instant_parse(const char *text, const struct zone *zone, struct instant *ret,
                    struct trigger_error *ret_error) WARN_UNUSED;
 
-// `out` holds INSTANT_TEXT_SIZE. "2027-03-28T03:30:00.250+02:00"; an offset with seconds has them:
-// "-00:44:30".
+// Prints a local time with its offset, such as "2027-03-28T03:30:00.250+02:00", into `out` (INSTANT_TEXT_SIZE
+// bytes). The offset includes seconds if needed: "-00:44:30".
 void instant_print_local(int64_t ms, const struct zone *zone, char *out);
 
 #endif

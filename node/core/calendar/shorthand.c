@@ -7,7 +7,7 @@
 #include "node/core/calendar/every.h"
 #include "proto/limits.h"
 
-// The text between the blanks, as [start, end).
+// A range of text, [start, end), without surrounding whitespace.
 struct span {
     size_t start;
     size_t end;
@@ -21,7 +21,7 @@ static struct span trim(const char *text, size_t from)
     return span;
 }
 
-// How long the (upper-case) word is if the text begins with it, in any case, and it ends there; else 0.
+// Returns the length of `word` (upper case) if `text` starts with it as a whole word, ignoring case; else 0.
 static size_t word_size(const char *text, const char *word)
 {
     size_t size = strlen(word);
@@ -30,7 +30,7 @@ static size_t word_size(const char *text, const char *word)
 
 static bool read_period(const char *text, size_t from, uint64_t *ret_ms, struct trigger_error *ret_error)
 {
-    char duration[LIMIT_TIME_TEXT_SIZE_MAX + 2] = {0}; // one more, so that a longer one is refused as such
+    char duration[LIMIT_TIME_TEXT_SIZE_MAX + 2] = {0}; // one extra byte, so that overlong input is detected
     struct span span = trim(text, from);
     struct every every;
     uint64_t period_ms;
@@ -53,7 +53,7 @@ int shorthand_read(const char *text, uint64_t *ret_period_ms, struct trigger_err
     size_t size = word_size(text + span.start, "@REBOOT");
     if (size && span.start + size < span.end) {
         (void)trigger_error_set(ret_error, trim(text, span.start + size).start + 1,
-                                "nothing belongs behind @reboot");
+                                "@reboot takes no arguments");
         return SHORTHAND_REFUSED;
     }
     if (size)

@@ -1,8 +1,7 @@
-// shorthand.h - texts that stand where a cron expression does and are a trigger of another kind.
+// shorthand.h - recognizes "@every DURATION" and "@reboot", which users write in place of a cron expression.
 //
-// "@every 5m" is the trigger every with that period (duration.h), "@reboot" the trigger boot; in any case,
-// blanks around them are fine. Who reads what a person typed asks here before anything is signed, so that
-// a definition says every or boot and its expressions are of the calendar: cron_parse refuses both.
+// They become `every` (duration.h) and `boot` triggers. Case and surrounding whitespace are ignored. Convert
+// them before signing a definition, because cron_parse rejects both.
 #ifndef NODE_CORE_CALENDAR_SHORTHAND_H
 #define NODE_CORE_CALENDAR_SHORTHAND_H
 
@@ -11,11 +10,11 @@
 enum shorthand_outcome {
     SHORTHAND_EVERY = 1,
     SHORTHAND_BOOT,
-    SHORTHAND_REFUSED, // one of them, but see the error
+    SHORTHAND_REFUSED, // a shorthand with invalid arguments; the error has details
 };
 
-// 0: no shorthand, so it may be a cron expression. ret_period_ms: written on SHORTHAND_EVERY, within
-// LIMIT_PERIOD_MS_MIN ... LIMIT_PERIOD_MS_MAX.
+// Returns an enum shorthand_outcome, or 0 if `text` is not a shorthand. On SHORTHAND_EVERY, *ret_period_ms is
+// set to a valid period.
 int shorthand_read(const char *text, uint64_t *ret_period_ms, struct trigger_error *ret_error) WARN_UNUSED;
 
 #endif

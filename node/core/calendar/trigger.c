@@ -38,7 +38,7 @@ int trigger_compile(const struct trigger_source *source, const struct zone *zone
                     struct trigger **ret, struct trigger_error *ret_error)
 {
     if (source->kind < TRIGGER_CRON || source->kind > TRIGGER_AT) {
-        (void)trigger_error_set(ret_error, 0, "a trigger of kind %u is not known to this version",
+        (void)trigger_error_set(ret_error, 0, "trigger kind %u is not supported by this version",
                                 (unsigned)source->kind);
         return TRIGGER_UNKNOWN_KIND;
     }
@@ -98,15 +98,15 @@ static uint64_t count_between(const struct trigger *trigger, int64_t after_ms, i
 }
 
 uint64_t trigger_count_between(const struct trigger *trigger, int64_t after_ms, int64_t until_ms,
-                               uint64_t most, int64_t *ret_last_ms)
+                               uint64_t max, int64_t *ret_last_ms)
 {
     int64_t low_ms = MAX_OF(after_ms, -1), high_ms = MIN_OF(until_ms, LIMIT_WALL_MS_MAX);
     if (low_ms >= high_ms)
         return 0;
-    uint64_t count = MIN_OF(count_between(trigger, low_ms, high_ms), most);
+    uint64_t count = MIN_OF(count_between(trigger, low_ms, high_ms), max);
     if (!count)
         return 0;
-    // The count rises to its value exactly at the due time we look for.
+    // Binary search for the last counted due time, which is where the count first reaches `count`.
     int64_t start_ms = low_ms;
     while (high_ms - low_ms > 1) {
         int64_t middle_ms = low_ms + (high_ms - low_ms) / 2;

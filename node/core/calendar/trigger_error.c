@@ -4,8 +4,8 @@
 
 #include "proto/name.h"
 
-// How many bytes at the start of a text that is not empty may be shown as they are: one character; 0: none.
-static size_t shown_size(const char *text)
+// Returns the byte length of the first character of a non-empty text, or 0 if that character must be escaped.
+static size_t printable_size(const char *text)
 {
     uint8_t first = (uint8_t)text[0], second = (uint8_t)text[1];
     size_t size = name_character_size(bytes_of_text(text));
@@ -13,12 +13,13 @@ static size_t shown_size(const char *text)
     return is_control ? 0 : size;
 }
 
-// Parsers quote what they refuse, and that may be an escape sequence.
-static void add_shown(const char *text, char out[TRIGGER_ERROR_TEXT_SIZE])
+// Copies `text` to `out`, escaping unprintable bytes. Messages quote user input, which may contain terminal
+// escapes.
+static void copy_escaped(const char *text, char out[TRIGGER_ERROR_TEXT_SIZE])
 {
     size_t used = 0;
     while (*text && used + sizeof "\\xff" <= TRIGGER_ERROR_TEXT_SIZE) {
-        size_t size = shown_size(text);
+        size_t size = printable_size(text);
         for (size_t i = 0; i < size; i++)
             out[used++] = text[i];
         if (!size)
@@ -33,16 +34,16 @@ bool trigger_error_set(struct trigger_error *ret, size_t column, const char *for
     char text[TRIGGER_ERROR_TEXT_SIZE];
     FORMAT_TEXT(text, format);
     ret->column = column;
-    add_shown(text, ret->text);
+    copy_escaped(text, ret->text);
     return false;
 }
 
-int trigger_error_quoted(const char *text, size_t size, size_t most)
+int trigger_error_quoted(const char *text, size_t size, size_t max)
 {
     size_t end = 0;
     while (text[end] && end < size) {
         size_t next = end + MAX_OF(name_character_size(bytes_of_text(text + end)), (size_t)1);
-        if (next > most)
+        if (next > max)
             break;
         end = next;
     }

@@ -1,8 +1,7 @@
-// trigger_error.h - why a text was refused: where it stops making sense, and what is allowed there.
+// trigger_error.h - the parse error of the calendar parsers: a column and a message.
 //
-// Every parser of this folder fills one. The text is one sentence of valid UTF-8 without a newline, ready to
-// be shown behind "cron, column 5: ". Control characters of the input and bytes that are no character appear
-// as \x1b.
+// The message is one line of valid UTF-8, meant to follow a prefix such as "cron, column 5: ". Control
+// characters and invalid bytes from the input are escaped, as in \x1b.
 #ifndef NODE_CORE_CALENDAR_TRIGGER_ERROR_H
 #define NODE_CORE_CALENDAR_TRIGGER_ERROR_H
 
@@ -13,15 +12,15 @@ enum {
 };
 
 struct trigger_error {
-    size_t column; // byte of the text given, from 1; 0: the text as a whole, or no text is involved
+    size_t column; // 1-based byte position in the input, or 0 if the error has no position
     char text[TRIGGER_ERROR_TEXT_SIZE];
 };
 
 // Fills `ret` and returns false, so that a parser can `return trigger_error_set(...)`.
 bool trigger_error_set(struct trigger_error *ret, size_t column, const char *format, ...) PRINTF_LIKE(3, 4);
 
-// How many bytes of `text` to quote with "%.*s": its first `size`, at most `most`, and no half characters. A
-// character that begins within `size` is whole.
-int trigger_error_quoted(const char *text, size_t size, size_t most);
+// Returns the length to use with "%.*s" to quote the first `size` bytes of `text`. The result is at most
+// `max` and never splits a UTF-8 character.
+int trigger_error_quoted(const char *text, size_t size, size_t max);
 
 #endif

@@ -10,36 +10,36 @@
 
 enum {
     HEADER_SIZE = 44,
-    TYPE_COUNT_MAX = 256, // a transition names its type in one byte
+    TYPE_COUNT_MAX = 256, // a transition's type index is one byte
     TYPE_SIZE = 6,
-    FORWARD_STEPS = 3,        // a year and a half of most zones
-    UNROLLED_YEAR_MIN = 1968, // for a zone that is all rule: a little before the first due time
+    FORWARD_STEPS = 3,        // covers a year and a half in most zones
+    UNROLLED_YEAR_MIN = 1968, // first year expanded for a zone that has only a rule
     UNROLLED_YEAR_MAX = 2500,
     UNROLLED_COUNT_MAX = 2 * (UNROLLED_YEAR_MAX - UNROLLED_YEAR_MIN + 2),
 };
 
 struct transition {
     int64_t at_s;
-    uint32_t type; // from at_s on
+    uint32_t type; // index of the type that applies from at_s
 };
 
 struct zone {
     struct zone_offset *types;
     size_t type_count;
-    uint32_t first_type;            // before all transitions
-    struct transition *transitions; // ascending, each changes something
+    uint32_t first_type;            // type that applies before the first transition
+    struct transition *transitions; // sorted by time; transitions that change nothing are omitted
     size_t count;
     size_t capacity;
 };
 
-// One data block of the file, cut into its parts. All are views.
+// One TZif data block, split into its arrays. The slices point into the file.
 struct block {
     uint32_t time_count;
     uint32_t type_count;
     size_t time_size; // 4 or 8 bytes
     struct bytes times, indexes, types, names;
     bool has_leap_seconds;
-    bool fits; // the counts agree with each other
+    bool fits; // the header's counts are consistent
 };
 
 static uint64_t big_endian(const uint8_t *data, size_t size)
@@ -55,7 +55,7 @@ static int64_t signed_of(uint64_t value, size_t size)
     return size == 4 ? (int32_t)(uint32_t)value : (int64_t)value;
 }
 
-// ret_version: 0 for the first version, else '2' and up.
+// Reads a header and its data block. *ret_version is 0 for version 1, else the character '2' or higher.
 static int block_read(struct reader *reader, size_t time_size, uint8_t *ret_version, struct block *ret)
 {
     struct bytes head = reader_bytes(reader, HEADER_SIZE);
@@ -68,7 +68,7 @@ static int block_read(struct reader *reader, size_t time_size, uint8_t *ret_vers
     for (size_t i = 0; i < COUNT_OF(counts); i++) {
         counts[i] = (uint32_t)big_endian(head.data + 20 + 4 * i, 4);
         if (counts[i] > LIMIT_ZONE_FILE_SIZE_MAX)
-            return ZONE_TRUNCATED; // no file we read has room for so many
+            return ZONE_TRUNCATED; // a file within the size limit cannot hold this many
     }
     struct block block = {.time_count = counts[3], .type_count = counts[4], .time_size = time_size};
     block.times = reader_bytes(reader, counts[3] * time_size);
@@ -87,7 +87,7 @@ static int block_read(struct reader *reader, size_t time_size, uint8_t *ret_vers
     return 0;
 }
 
-// Names are shown to people, so nothing but letters, digits and signs comes through.
+// Reads a zone abbreviation. It is displayed to users, so only letters, digits, + and - are accepted.
 static bool abbreviation_read(struct bytes names, size_t at, char *ret)
 {
     for (size_t size = 0; size < ZONE_ABBREVIATION_SIZE && at + size < names.size; size++) {
@@ -124,8 +124,8 @@ static bool type_equal(const struct zone_offset *a, const struct zone_offset *b)
            strcmp(a->abbreviation, b->abbreviation) == 0;
 }
 
-// Transitions come in order; of several at one instant the last counts, and one that changes
-// nothing is left out.
+// Appends a transition, in time order. It replaces an earlier one at the same instant, and is omitted if it
+// changes nothing.
 static void transition_add(struct zone *zone, int64_t at_s, uint32_t type)
 {
     if (zone->count && zone->transitions[zone->count - 1].at_s == at_s)
@@ -155,7 +155,8 @@ static bool transitions_read(const struct block *block, struct zone *zone, int64
     return true;
 }
 
-// Insertion sort: years come in order, only odd rules cross a year's end. Equal instants keep their order.
+// Inserts into a sorted array, stably. This is cheap because only unusual rules produce transitions out of
+// order.
 static void boundary_insert(struct transition *sorted, size_t count, struct transition boundary)
 {
     size_t at = count;
@@ -188,7 +189,7 @@ static void rule_unroll(const struct zone_rule *rule, int64_t last_s, struct zon
             transition_add(zone, boundaries[i].at_s, boundaries[i].type);
 }
 
-// "\n" rule "\n"; an empty rule says nothing about the time after the table.
+// Reads the footer, a POSIX TZ rule between two newlines. If the rule is empty, the table is not extended.
 static int footer_read(struct reader *reader, int64_t last_s, struct zone *zone)
 {
     struct bytes rest = reader->rest;
@@ -246,11 +247,11 @@ const char *zone_outcome_text(int outcome)
     static const char *const TEXTS[] = {
         [ZONE_TOO_LARGE] = "the zone file is larger than 64 KiB",
         [ZONE_NOT_TZIF] = "the file is not a compiled time zone (TZif)",
-        [ZONE_TRUNCATED] = "the zone file is cut short",
-        [ZONE_MALFORMED] = "the zone file contradicts itself",
+        [ZONE_TRUNCATED] = "the zone file is truncated",
+        [ZONE_MALFORMED] = "the zone file is corrupt",
         [ZONE_LEAP_SECONDS] =
             "the zone file counts leap seconds, which unix time does not (use the name without right/)",
-        [ZONE_BAD_RULE] = "the rule at the end of the zone file makes no sense",
+        [ZONE_BAD_RULE] = "the TZ rule at the end of the zone file is invalid",
     };
     return TEXT_AT(TEXTS, outcome, "the zone file is fine");
 }
@@ -267,7 +268,7 @@ void zone_free(struct zone *zone)
 const struct zone *zone_utc(void)
 {
     static const struct zone_offset type = {.abbreviation = "UTC"};
-    // The cast is safe: nothing writes to a zone once it is out of zone_decode.
+    // Casting away const is safe, because a zone is never modified after zone_decode.
     static const struct zone utc = {.types = (struct zone_offset *)(uintptr_t)&type, .type_count = 1};
     return &utc;
 }
@@ -279,7 +280,7 @@ struct bytes zone_utc_file(void)
     return bytes_of(file, sizeof file);
 }
 
-// From version 2 on a file has its table twice, and then the rule.
+// Version 2 and later files contain the table twice, followed by the rule.
 bool zone_add_rule_file(const char *rule, struct buffer *out)
 {
     const struct bytes table = zone_utc_file();
@@ -296,7 +297,7 @@ bool zone_add_rule_file(const char *rule, struct buffer *out)
     return true;
 }
 
-// How many transitions lie at or before the instant.
+// Returns the number of transitions at or before `unix_s`.
 static size_t passed_count(const struct zone *zone, int64_t unix_s)
 {
     size_t low = 0, high = zone->count;
@@ -310,7 +311,8 @@ static size_t passed_count(const struct zone *zone, int64_t unix_s)
     return low;
 }
 
-// Period 0 lies before the first transition, period i begins with transition i - 1.
+// Returns the type of a period. Period 0 precedes the first transition, and period i starts at transition i -
+// 1.
 static const struct zone_offset *period_type(const struct zone *zone, size_t index)
 {
     return &zone->types[index ? zone->transitions[index - 1].type : zone->first_type];

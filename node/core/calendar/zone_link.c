@@ -6,7 +6,7 @@
 
 struct link {
     const char *name;
-    const char *target; // never a link itself
+    const char *target; // canonical name; never another alias
 };
 
 static const struct link LINKS[] = {

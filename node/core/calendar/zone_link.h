@@ -1,18 +1,17 @@
-// zone_link.h - the other names of a time zone: US/Eastern is America/New_York.
+// zone_link.h - time zone aliases, such as US/Eastern for America/New_York.
 //
-// Systems leave names out. Debian 13 has the old ones in a package of their own, tzdata-legacy; data of last
-// year lacks this year's. A machine without the file of one name may have it under another, and both tell
-// the same time from now on.
-// Source: the links of the tz database 2026f, as `grep ^L /usr/share/zoneinfo/tzdata.zi` lists them.
+// Not every system has every name: Debian 13 moved old names to tzdata-legacy, and old data lacks new names.
+// If a zone's file is missing, an alias with the same future offsets may be installed.
+// Source: the links of the tz database 2026f, as listed by `grep ^L /usr/share/zoneinfo/tzdata.zi`.
 #ifndef NODE_CORE_CALENDAR_ZONE_LINK_H
 #define NODE_CORE_CALENDAR_ZONE_LINK_H
 
 #include <stdbool.h>
 #include <stddef.h>
 
-// The index-th other name, the present ones first; NULL behind the last.
+// Returns alias number `index` of a zone, canonical name first, or NULL if there are no more.
 const char *zone_link_other(const char *name, size_t index);
-// One of the names of UTC or GMT, for which nobody needs a file.
+// Returns true if `name` is an alias of UTC or GMT, which need no zone file.
 bool zone_link_is_utc(const char *name);
 
 #endif

@@ -5,13 +5,13 @@
 #include "node/core/calendar/ascii.h"
 #include "node/core/calendar/calendar.h"
 
-// A cursor is what is left of the text. Running off its end reads zeroes, which no rule accepts.
+// Returns the next character of the remaining text, or 0 at the end.
 static char cursor_peek(const struct bytes *cursor)
 {
     return cursor->size ? (char)cursor->data[0] : 0;
 }
 
-static bool cursor_take(struct bytes *cursor, char wanted)
+static bool cursor_skip(struct bytes *cursor, char wanted)
 {
     if (!cursor->size || cursor_peek(cursor) != wanted)
         return false;
@@ -20,34 +20,34 @@ static bool cursor_take(struct bytes *cursor, char wanted)
     return true;
 }
 
-static bool cursor_number(struct bytes *cursor, int32_t most, int32_t *ret)
+static bool cursor_number(struct bytes *cursor, int32_t max, int32_t *ret)
 {
     int32_t value = 0;
     if (!ascii_is_digit(cursor_peek(cursor)))
         return false;
     while (ascii_is_digit(cursor_peek(cursor))) {
         value = value * 10 + (cursor_peek(cursor) - '0');
-        if (value > most)
+        if (value > max)
             return false;
-        (void)cursor_take(cursor, cursor_peek(cursor));
+        (void)cursor_skip(cursor, cursor_peek(cursor));
     }
     *ret = value;
     return true;
 }
 
-// [+-]h[hh][:mm[:ss]]
-static bool cursor_time(struct bytes *cursor, int32_t hours_most, int32_t *ret)
+// Parses a time or offset of the form [+-]h[hh][:mm[:ss]].
+static bool cursor_time(struct bytes *cursor, int32_t hours_max, int32_t *ret)
 {
-    bool negative = cursor_take(cursor, '-');
+    bool negative = cursor_skip(cursor, '-');
     int32_t hours = 0, minutes = 0, seconds = 0;
     if (!negative)
-        (void)cursor_take(cursor, '+');
-    if (!cursor_number(cursor, hours_most, &hours))
+        (void)cursor_skip(cursor, '+');
+    if (!cursor_number(cursor, hours_max, &hours))
         return false;
-    if (cursor_take(cursor, ':')) {
+    if (cursor_skip(cursor, ':')) {
         if (!cursor_number(cursor, 59, &minutes))
             return false;
-        if (cursor_take(cursor, ':') && !cursor_number(cursor, 59, &seconds))
+        if (cursor_skip(cursor, ':') && !cursor_number(cursor, 59, &seconds))
             return false;
     }
     int32_t time_s = hours * 3600 + minutes * 60 + seconds;
@@ -55,10 +55,11 @@ static bool cursor_time(struct bytes *cursor, int32_t hours_most, int32_t *ret)
     return true;
 }
 
-// Three letters or more, or anything of letters, digits and signs between < and >.
+// Parses an abbreviation of at least three characters: letters, or also digits and signs if enclosed in < and
+// >.
 static bool cursor_name(struct bytes *cursor, char *ret)
 {
-    bool quoted = cursor_take(cursor, '<');
+    bool quoted = cursor_skip(cursor, '<');
     size_t size = 0;
     char name[ZONE_ABBREVIATION_SIZE] = {0};
     for (;;) {
@@ -69,9 +70,9 @@ static bool cursor_name(struct bytes *cursor, char *ret)
         if (size + 1 >= sizeof name)
             return false;
         name[size++] = c;
-        (void)cursor_take(cursor, c);
+        (void)cursor_skip(cursor, c);
     }
-    if (size < 3 || (quoted && !cursor_take(cursor, '>')))
+    if (size < 3 || (quoted && !cursor_skip(cursor, '>')))
         return false;
     memcpy(ret, name, sizeof name);
     return true;
@@ -79,26 +80,26 @@ static bool cursor_name(struct bytes *cursor, char *ret)
 
 static bool cursor_day(struct bytes *cursor, struct zone_rule_date *date)
 {
-    if (cursor_take(cursor, 'J')) {
+    if (cursor_skip(cursor, 'J')) {
         date->form = ZONE_RULE_JULIAN;
         return cursor_number(cursor, 365, &date->day) && date->day >= 1;
     }
-    if (!cursor_take(cursor, 'M')) {
+    if (!cursor_skip(cursor, 'M')) {
         date->form = ZONE_RULE_ORDINAL;
         return cursor_number(cursor, 365, &date->day);
     }
     date->form = ZONE_RULE_WEEKDAY;
-    return cursor_number(cursor, 12, &date->month) && date->month >= 1 && cursor_take(cursor, '.') &&
-           cursor_number(cursor, 5, &date->week) && date->week >= 1 && cursor_take(cursor, '.') &&
+    return cursor_number(cursor, 12, &date->month) && date->month >= 1 && cursor_skip(cursor, '.') &&
+           cursor_number(cursor, 5, &date->week) && date->week >= 1 && cursor_skip(cursor, '.') &&
            cursor_number(cursor, 6, &date->day);
 }
 
 static bool cursor_date(struct bytes *cursor, struct zone_rule_date *ret)
 {
     struct zone_rule_date date = {.time_s = 2 * 3600};
-    if (!cursor_take(cursor, ',') || !cursor_day(cursor, &date))
+    if (!cursor_skip(cursor, ',') || !cursor_day(cursor, &date))
         return false;
-    if (cursor_take(cursor, '/') && !cursor_time(cursor, 167, &date.time_s))
+    if (cursor_skip(cursor, '/') && !cursor_time(cursor, 167, &date.time_s))
         return false;
     *ret = date;
     return true;
@@ -140,7 +141,7 @@ static int64_t weekday_of_month(const struct zone_rule_date *date, int32_t year)
     return first + day;
 }
 
-// Seconds from 1970 on a clock that never changes, at which the date falls in that year.
+// Returns the local time, in seconds since 1970, of a rule's date in `year`.
 static int64_t date_local_s(const struct zone_rule_date *date, int32_t year)
 {
     int64_t january = calendar_days_of((struct calendar_date){year, 1, 1});

@@ -9,7 +9,7 @@ struct hash boot_cause(const uint8_t boot[BOOT_ID_SIZE], const struct node_id *n
     return hasher_finish(&hasher);
 }
 
-// Two processes that read the clocks a moment apart shall find the same.
+// Rounds the boot time so that two processes that read the clocks a moment apart get the same result.
 int64_t boot_due_ms(int64_t wall_ms, uint64_t boottime_ns, uint64_t delay_ms)
 {
     int64_t booted_ms = wall_ms - (int64_t)(boottime_ns / 1000000);

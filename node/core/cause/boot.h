@@ -1,8 +1,8 @@
-// boot.h - how a boot of a machine is named as the cause of a run.
+// boot.h - boot triggers: the cause hash and due time of a run at boot.
 //
-// Jobs with a boot trigger run on each of their nodes, once per boot of the machine, not of the agent. The
-// kernel draws a boot id at each boot; it and the node give the cause, so the runner, which reads the boot id
-// itself, finds out alone whether a start belongs to the boot that it lives in.
+// A job with a boot trigger runs on each of its nodes once per machine boot (not per agent start). The cause
+// is a hash of the kernel's random boot id and the node id. The runner reads the boot id itself, so it can
+// verify independently that a start request belongs to the current boot.
 #ifndef NODE_CORE_CAUSE_BOOT_H
 #define NODE_CORE_CAUSE_BOOT_H
 
@@ -11,7 +11,7 @@
 enum { BOOT_ID_SIZE = 16 };
 
 struct hash boot_cause(const uint8_t boot[BOOT_ID_SIZE], const struct node_id *node);
-// When such a job is due, by what the clock shows now: so long after the boot, which is known to the second.
+// Returns the wall time at which a boot job is due: the boot time, rounded to a second, plus `delay_ms`.
 int64_t boot_due_ms(int64_t wall_ms, uint64_t boottime_ns, uint64_t delay_ms);
 
 #endif

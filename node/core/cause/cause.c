@@ -60,14 +60,14 @@ bool cause_is_known(const struct causes *causes, const struct job *job, uint16_t
                     const struct hash *cause)
 {
     const struct known_key key = cause_key(causes, job, trigger, cause);
-    return known_find(&job->known, &key) != NULL;
+    return known_find(&job->attempts, &key) != NULL;
 }
 
-size_t cause_count_lately(const struct causes *causes, const struct job *job, uint16_t trigger)
+size_t cause_count_recent(const struct causes *causes, const struct job *job, uint16_t trigger)
 {
     size_t count = 0;
-    for (size_t i = 0; i < job->known.count; i++) {
-        const struct known_due *due = &job->known.items[i];
+    for (size_t i = 0; i < job->attempts.count; i++) {
+        const struct known_due *due = &job->attempts.items[i];
         count += cause_is_of(job, due, trigger) &&
                  due->attempts[0].claimed_ms > causes->self->wall_ms - CAUSE_HOUR_MS;
     }
@@ -91,14 +91,15 @@ bool cause_describe(const struct causes *causes, const struct job *job, const st
     }
 }
 
-const char *cause_bars(const struct causes *causes, const struct job *job, const struct known_key *key)
+const char *cause_blackout_reason(const struct causes *causes, const struct job *job,
+                                  const struct known_key *key)
 {
-    if (!known_has_happened(key))
+    if (!known_is_event(key))
         return NULL;
     enum definition_trigger_kind kind = cause_trigger_kind(causes, job, key->trigger);
-    bool is_judged_now = kind == DEFINITION_BOOT || kind == DEFINITION_FILE || kind == DEFINITION_MEMBER ||
-                         kind == DEFINITION_NEWS;
-    return is_judged_now ? blackout_reason(job, key->trigger, causes->self->wall_ms) : NULL;
+    bool uses_current_time = kind == DEFINITION_BOOT || kind == DEFINITION_FILE ||
+                             kind == DEFINITION_MEMBER || kind == DEFINITION_NEWS;
+    return uses_current_time ? blackout_reason(job, key->trigger, causes->self->wall_ms) : NULL;
 }
 
 struct reason cause_explain(const struct causes *causes, const struct job *job, const struct known_key *key)
@@ -123,7 +124,7 @@ struct reason cause_explain(const struct causes *causes, const struct job *job, 
 
 bool cause_is_of(const struct job *job, const struct known_due *due, uint16_t trigger)
 {
-    return known_has_happened(&due->key) && due->key.trigger == trigger &&
+    return known_is_event(&due->key) && due->key.trigger == trigger &&
            due->key.schedule_version == job->spec.schedule_version && due->attempt_count > 0 &&
-           !jobs_is_part(job, &due->key.target);
+           !jobs_is_task(job, &due->key.target);
 }

@@ -1,13 +1,12 @@
-// causes.h - what happened lately that no calendar knows, and when jobs look at it again.
+// causes.h - sources of non-calendar triggers: their recent events, and the timer for re-evaluating triggers.
 //
-//   boot       this machine was started                (boot.h)
-//   emissions  an operator or a node emitted an event  (emissions.h)
-//   comings    a node came, left or died               (comings.h)
-//   ends       another job ended                       (ends.h)
-//   health     a job went wrong, or is well again      (health.h)
+//   boot.h       this machine booted
+//   emissions.h  an operator or a node emitted a custom event
+//   comings.h    a node joined, left or died
+//   ends.h       an upstream job finished
+//   health.h     a job failed or recovered
 //
-// What jobs make of it is in trigger/triggers.h. Files are watched by the runner, which says when one
-// changed.
+// trigger/triggers.h turns these events into runs. Files are watched by the runner, which reports changes.
 #ifndef NODE_CORE_CAUSE_CAUSES_H
 #define NODE_CORE_CAUSE_CAUSES_H
 
@@ -18,11 +17,11 @@
 #include "node/core/cause/health.h"
 #include "proto/bytes.h"
 
-struct happenings {                  // the boot, and when to look
-    uint8_t boot[BOOT_ID_SIZE];      // of this machine, as the runner read it
-    uint8_t boot_done[BOOT_ID_SIZE]; // of which all jobs were seen to; on disk
-    bool is_boot_new;                // jobs may wait for it
-    uint64_t look_ms;                // monotonic: something may be ready then; 0: no time is known
+struct trigger_check {               // boot state and the trigger evaluation timer
+    uint8_t boot[BOOT_ID_SIZE];      // this machine's boot id, as read by the runner
+    uint8_t boot_done[BOOT_ID_SIZE]; // last boot id for which all boot jobs were handled; persisted
+    bool is_boot_new;                // boot jobs may still have to run for this boot
+    uint64_t check_ms;               // monotonic time of the next trigger evaluation, or 0 if none is planned
 };
 
 struct causes {
@@ -30,16 +29,16 @@ struct causes {
     struct fleet *fleet;
     struct jobs *jobs;
     struct ledger *ledger;
-    struct happenings happenings;
-    struct emissions emissions;
-    struct comings comings;
-    struct ends ends;
+    struct trigger_check check;
+    struct emissions custom_events;
+    struct comings member_events;
+    struct ends completions;
     struct health health;
 };
 
-void causes_load(struct causes *causes, struct bytes boot_done); // the row of meta "boot"
-// Looks at all jobs again at this monotonic time, or sooner.
-void causes_look_at(struct causes *causes, uint64_t now_ms);
-uint64_t causes_deadline_ms(const struct causes *causes); // monotonic; UINT64_MAX: never
+void causes_load(struct causes *causes, struct bytes boot_done); // restores the "boot" row of the meta table
+// Schedules an evaluation of all jobs' triggers no later than the monotonic time `now_ms`.
+void causes_check_at(struct causes *causes, uint64_t now_ms);
+uint64_t causes_deadline_ms(const struct causes *causes); // monotonic time, or UINT64_MAX if idle
 
 #endif

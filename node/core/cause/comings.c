@@ -24,7 +24,8 @@ void comings_deinit(struct comings *comings)
     *comings = (struct comings){0};
 }
 
-static struct comings_node *get(struct comings *comings, const struct node_id *id, enum comings_state first)
+static struct comings_node *get_node(struct comings *comings, const struct node_id *id,
+                                     enum comings_state first)
 {
     size_t at;
     if (sorted_find(SORTED(comings->nodes, comings->node_count, sorted_by_node), id, &at))
@@ -39,12 +40,13 @@ void comings_ready(struct causes *causes)
 {
     const struct directory_node *node = NULL;
     while ((node = directory_next(&causes->self->directory, node)))
-        (void)get(&causes->comings, &node->id, COMINGS_UNKNOWN);
+        (void)get_node(&causes->member_events, &node->id, COMINGS_UNKNOWN);
 }
 
-static void note(struct causes *causes, enum definition_member_change kind, const struct comings_node *node)
+static void add_event(struct causes *causes, enum definition_member_change kind,
+                      const struct comings_node *node)
 {
-    struct comings *comings = &causes->comings;
+    struct comings *comings = &causes->member_events;
     struct comings_change change = {.member = {.change = (uint8_t)kind,
                                                .node = node->id,
                                                .generation = node->generation,
@@ -57,60 +59,62 @@ static void note(struct causes *causes, enum definition_member_change kind, cons
     if (comings->change_count == COMINGS_COUNT_MAX)
         SORTED_REMOVE(comings->changes, comings->change_count, 0);
     *APPEND(comings->changes, comings->change_count, comings->change_capacity) = change;
-    causes_look_at(causes, causes->self->now_ms);
+    causes_check_at(causes, causes->self->now_ms);
 }
 
-static void tell(struct causes *causes, enum reason_code code, const struct comings_node *node)
+static void log_event(struct causes *causes, enum reason_code code, const struct comings_node *node)
 {
-    story_add_sight(causes->self, code, &node->id, fleet_node_name(causes->fleet, &node->id));
+    story_add_member(causes->self, code, &node->id, fleet_node_name(causes->fleet, &node->id));
 }
 
-static void come(struct causes *causes, struct comings_node *node, const struct members_node *member)
+static void mark_in(struct causes *causes, struct comings_node *node, const struct members_node *member)
 {
     bool is_back = node->generation && member->generation == node->generation;
-    bool is_told = node->state == COMINGS_OUT;
-    if (is_told && node->generation)
-        tell(causes, REASON_LOG_NODE_BACK, node);
+    bool is_event = node->state == COMINGS_OUT;
+    if (is_event && node->generation)
+        log_event(causes, REASON_LOG_NODE_BACK, node);
     node->state = COMINGS_IN;
     node->generation = member->generation;
     node->incarnation = is_back ? node->incarnation : 0;
-    if (is_told)
-        note(causes, DEFINITION_MEMBER_JOIN, node);
+    if (is_event)
+        add_event(causes, DEFINITION_MEMBER_JOIN, node);
 }
 
-static void go(struct causes *causes, struct comings_node *node, const struct members_node *member)
+static void mark_out(struct causes *causes, struct comings_node *node, const struct members_node *member)
 {
-    bool is_told = node->state == COMINGS_IN;
-    if (is_told)
-        tell(causes, member->state == MEMBERS_LEFT ? REASON_LOG_NODE_LEFT : REASON_LOG_NODE_LOST, node);
+    bool is_event = node->state == COMINGS_IN;
+    if (is_event)
+        log_event(causes, member->state == MEMBERS_LEFT ? REASON_LOG_NODE_LEFT : REASON_LOG_NODE_LOST, node);
     node->state = COMINGS_OUT;
     node->generation = member->generation;
     node->incarnation = member->incarnation;
-    if (is_told)
-        note(causes, member->state == MEMBERS_LEFT ? DEFINITION_MEMBER_LEAVE : DEFINITION_MEMBER_DEAD, node);
+    if (is_event)
+        add_event(causes, member->state == MEMBERS_LEFT ? DEFINITION_MEMBER_LEAVE : DEFINITION_MEMBER_DEAD,
+                  node);
 }
 
-void comings_follow(struct causes *causes, const struct node_id *id)
+void comings_on_change(struct causes *causes, const struct node_id *id)
 {
     const struct members_node *member = gossip_find(causes->fleet->gossip, id);
     if (!causes->self->is_ready || !member || node_id_equal(id, &causes->self->id))
         return;
-    bool is_meeting =
+    bool is_starting =
         causes->self->now_ms - causes->self->booted_ms < COMINGS_START_MS || !fleet_is_settled(causes->fleet);
-    struct comings_node *node = get(&causes->comings, id, is_meeting ? COMINGS_UNKNOWN : COMINGS_OUT);
+    struct comings_node *node =
+        get_node(&causes->member_events, id, is_starting ? COMINGS_UNKNOWN : COMINGS_OUT);
     if (members_is_counted(member) && node->state != COMINGS_IN)
-        come(causes, node, member);
+        mark_in(causes, node, member);
     else if (!members_is_live(member) && node->state != COMINGS_OUT)
-        go(causes, node, member);
+        mark_out(causes, node, member);
 }
 
-void comings_keep_house(struct causes *causes)
+void comings_tick(struct causes *causes)
 {
-    struct comings *comings = &causes->comings;
+    struct comings *comings = &causes->member_events;
     size_t old = 0;
-    for (size_t i = 0; i < comings->node_count; i++) // heard before this node was ready
+    for (size_t i = 0; i < comings->node_count; i++) // catch up on nodes seen before this node was ready
         if (comings->nodes[i].state == COMINGS_UNKNOWN)
-            comings_follow(causes, &comings->nodes[i].id);
+            comings_on_change(causes, &comings->nodes[i].id);
     while (old < comings->change_count &&
            causes->self->now_ms - comings->changes[old].at_now_ms > COMINGS_KEEP_MS)
         old++;
@@ -121,7 +125,7 @@ void comings_keep_house(struct causes *causes)
 
 const struct comings_change *comings_find(const struct causes *causes, const struct hash *cause)
 {
-    const struct comings *comings = &causes->comings;
+    const struct comings *comings = &causes->member_events;
     for (size_t i = comings->change_count; i-- > 0;)
         if (hash_equal(&comings->changes[i].cause, cause))
             return &comings->changes[i];

@@ -20,40 +20,40 @@ static struct event_set_trust trust_of(const struct causes *causes)
 static void drop_from_disk(struct causes *causes)
 {
     struct record_id dropped;
-    while (event_set_take_dropped(&causes->self->events, &dropped)) {
+    while (event_set_pop_dropped(&causes->self->events, &dropped)) {
         const struct effect_write write = {
             .kind = EFFECT_WRITE_RECORD_DROP, .class = EFFECT_WRITE_MUST, .record = dropped.hash};
         outbox_write(&causes->self->outbox, &write);
     }
 }
 
-static void say_full(struct causes *causes)
+static void warn_full(struct causes *causes)
 {
-    struct emissions *emissions = &causes->emissions;
-    if (emissions->full_told_ms && causes->self->now_ms - emissions->full_told_ms < EMISSIONS_TELL_MS)
+    struct emissions *emissions = &causes->custom_events;
+    if (emissions->warned_ms && causes->self->now_ms - emissions->warned_ms < EMISSIONS_REPORT_MS)
         return;
-    emissions->full_told_ms = causes->self->now_ms;
+    emissions->warned_ms = causes->self->now_ms;
     outbox_notice(&causes->self->outbox, EFFECT_WARNING,
-                  "%zu events have not expired; more of whoever emitted most of them are not taken",
+                  "too many unexpired events (%zu); rejecting new events from the busiest sender",
                   causes->self->events.count);
 }
 
-int emissions_take(struct causes *causes, struct bytes envelope, enum intake_origin origin,
-                   struct intake_note *note)
+int emissions_add(struct causes *causes, struct bytes envelope, enum intake_origin origin,
+                  struct intake_result *note)
 {
     struct event_set *set = &causes->self->events;
     const struct event_set_trust trust = trust_of(causes);
     int outcome = origin == INTAKE_DISK ? event_set_restore(set, &trust, envelope)
-                  : origin == INTAKE_PERSON
+                  : origin == INTAKE_CLIENT
                       ? event_set_submit(set, &trust, envelope, causes->self->wall_ms, &note->id)
                       : event_set_add(set, &trust, envelope, &note->id);
     drop_from_disk(causes);
     note->text = event_set_outcome_text(outcome);
     switch (outcome) {
     case 0:
-        if (causes->self->is_ready) // jobs look at once, unless they did so a moment ago
-            causes_look_at(causes,
-                           MAX_OF(causes->self->now_ms, causes->emissions.looked_ms + EMISSIONS_LOOK_MS));
+        if (causes->self->is_ready) // evaluate triggers now, unless that was done a moment ago
+            causes_check_at(
+                causes, MAX_OF(causes->self->now_ms, causes->custom_events.checked_ms + EMISSIONS_CHECK_MS));
         return 0;
     case EVENT_SET_KNOWN:
         return INTAKE_KNOWN;
@@ -61,7 +61,7 @@ int emissions_take(struct causes *causes, struct bytes envelope, enum intake_ori
     case EVENT_SET_LOG_BEHIND:
         return INTAKE_SIGNER_UNKNOWN;
     case EVENT_SET_FULL:
-        say_full(causes);
+        warn_full(causes);
         return INTAKE_REFUSED;
     default:
         return INTAKE_REFUSED;
@@ -75,9 +75,9 @@ void emissions_recheck(struct causes *causes)
     drop_from_disk(causes);
 }
 
-void emissions_keep_house(struct causes *causes)
+void emissions_tick(struct causes *causes)
 {
-    event_set_prune(&causes->self->events, clock_old_ms(causes->self));
+    event_set_prune(&causes->self->events, clock_aging_ms(causes->self));
     drop_from_disk(causes);
 }
 

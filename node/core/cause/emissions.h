@@ -1,15 +1,16 @@
-// emissions.h - events that operators and nodes emitted, and the jobs they make due.
+// emissions.h - custom events emitted by operators and nodes, for jobs with an event trigger.
 //
-// An event is a signed record (kind 50) that every node has until it expires (crdt/event_set.h). It is told
-// on like any news and repaired like the table. The owner of a job with an event trigger looks through the
-// events that fit its pattern and its `from`; which of them start a run is a function of what is there
-// (event_fate.h), so a new owner comes to the same answer. Those that a throttle holds back are one
-// range in the ledger, `skipped: throttled`, and those that expire before there is room in the hour `missed`;
-// while some wait for that it is a trouble of the job. One that expires while no node can run the job has
-// the outcome that its due times would have (schedule/stall.h).
+// An event is a signed record (kind 50) that every node stores until it expires (crdt/event_set.h). Events
+// spread by gossip and are repaired by anti-entropy, like the job table. A job's owner scans the events that
+// match the trigger's pattern and `from`. Which of them start a run is a pure function of the event set
+// (event_fate.h), so a new owner reaches the same decision.
 //
-// A storm costs bounded memory and work: the set is bounded, what comes on top of it is refused before its
-// signature is looked at, and jobs are looked at at most every EMISSIONS_LOOK_MS.
+// Throttled events are recorded as one range, `skipped: throttled`. Events that wait for the hourly limit
+// raise a warning on the job, and are recorded as `missed` if they expire. An event that expires while no
+// node can run the job gets the outcome that a due time would get (schedule/stall.h).
+//
+// An event storm costs bounded memory and CPU: the set is bounded, excess events are rejected before
+// signature verification, and triggers are evaluated at most once per EMISSIONS_CHECK_MS.
 #ifndef NODE_CORE_CAUSE_EMISSIONS_H
 #define NODE_CORE_CAUSE_EMISSIONS_H
 
@@ -21,22 +22,22 @@
 struct causes;
 
 enum {
-    EMISSIONS_LOOK_MS = 50,
-    EMISSIONS_TELL_MS = 60000, // a stretch that was throttled is written anew so often while it grows
-    EMISSIONS_LAST_MS = 2000,  // who has not started so long before its end never will
-    EMISSIONS_STRETCH_MS = 3600 * 1000, // and no stretch begins earlier than so long before its last
+    EMISSIONS_CHECK_MS = 50,
+    EMISSIONS_REPORT_MS = 60000,        // interval for rewriting the skip record of a growing range
+    EMISSIONS_LAST_MS = 2000,           // an event this close to its expiry no longer starts a run
+    EMISSIONS_STRETCH_MS = 3600 * 1000, // maximum duration of one range of skipped events
 };
 
 struct emissions {
-    uint64_t looked_ms;    // monotonic
-    uint64_t full_told_ms; // monotonic: said that there are too many; 0: not yet
+    uint64_t checked_ms; // monotonic time of the last trigger evaluation
+    uint64_t warned_ms;  // monotonic time of the last "too many events" warning, or 0 if none
 };
 
-// For intake_record. 0 or an intake_outcome; the note says why.
-int emissions_take(struct causes *causes, struct bytes envelope, enum intake_origin origin,
-                   struct intake_note *note);
-void emissions_recheck(struct causes *causes);    // authority or directory changed
-void emissions_keep_house(struct causes *causes); // each second: those that have expired go
+// Adds an event record on behalf of intake_record(). Returns 0 or an intake_outcome explained in `note`.
+int emissions_add(struct causes *causes, struct bytes envelope, enum intake_origin origin,
+                  struct intake_result *note);
+void emissions_recheck(struct causes *causes); // call after the authority log or directory changes
+void emissions_tick(struct causes *causes);    // drops expired events; call once per second
 struct reason emissions_explain(const struct causes *causes, const struct hash *cause); // see cause_explain
 
 #endif

@@ -23,8 +23,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define KEEP_MS (25 * 3600 * 1000LL) // what was claimed may wait for a day
-#define TELL_MS (60 * 1000LL)        // what ended longer ago is no news
+#define KEEP_MS   (25 * 3600 * 1000LL) // retention of results; a claimed run may be queued for a day
+#define RECENT_MS (60 * 1000LL)        // older results are not mentioned in the event log
 
 static void item_free(struct ends_item *item)
 {
@@ -32,48 +32,49 @@ static void item_free(struct ends_item *item)
     free(item);
 }
 
-static void clear_followers(struct ends *ends)
+static void clear_downstreams(struct ends *ends)
 {
-    for (size_t i = 0; i < ends->follower_count; i++)
-        buffer_deinit(&ends->followers[i].patterns);
-    ends->follower_count = 0;
+    for (size_t i = 0; i < ends->downstream_count; i++)
+        buffer_deinit(&ends->downstreams[i].patterns);
+    ends->downstream_count = 0;
 }
 
 void ends_deinit(struct ends *ends)
 {
     for (size_t i = 0; i < ends->count; i++)
         item_free(ends->items[i]);
-    clear_followers(ends);
+    clear_downstreams(ends);
     free(ends->items);
-    free(ends->followers);
+    free(ends->downstreams);
     *ends = (struct ends){0};
 }
 
-// --- who waits ---
+// --- downstream jobs ---
 
-static void add_follower(struct ends *ends, struct job *job, const struct definition_trigger *trigger)
+static void add_downstream(struct ends *ends, struct job *job, const struct definition_trigger *trigger)
 {
-    struct ends_follower *follower = APPEND(ends->followers, ends->follower_count, ends->follower_capacity);
-    *follower = (struct ends_follower){
+    struct ends_downstream *downstream =
+        APPEND(ends->downstreams, ends->downstream_count, ends->downstream_capacity);
+    *downstream = (struct ends_downstream){
         .job = job, .outcome = trigger->outcome, .wants_all = trigger->all && trigger->latest};
     for (size_t i = 0; i < trigger->job_count; i++)
-        buffer_add(&follower->patterns, trigger->jobs[i], strlen(trigger->jobs[i]) + 1);
+        buffer_add(&downstream->patterns, trigger->jobs[i], strlen(trigger->jobs[i]) + 1);
 }
 
-void ends_renew_followers(struct causes *causes)
+void ends_refresh(struct causes *causes)
 {
-    struct ends *ends = &causes->ends;
+    struct ends *ends = &causes->completions;
     if (!ends->is_stale)
         return;
     ends->is_stale = false;
-    clear_followers(ends);
+    clear_downstreams(ends);
     for (size_t i = 0; i < causes->jobs->count; i++) {
         struct job *job = causes->jobs->items[i];
         const struct definition *definition =
             job->spec.has_dependencies ? jobs_definition(causes->jobs, job) : NULL;
         for (size_t k = 0; definition && k < definition->trigger_count; k++)
             if (definition->triggers[k].kind == DEFINITION_AFTER)
-                add_follower(ends, job, &definition->triggers[k]);
+                add_downstream(ends, job, &definition->triggers[k]);
     }
 }
 
@@ -83,21 +84,22 @@ static bool is_hook(const struct causes *causes, const char *name)
     return job && job->row && job->spec.is_hook;
 }
 
-static bool is_wanted(const struct ends_follower *follower, const char *job, bool is_of_hook,
+static bool is_wanted(const struct ends_downstream *downstream, const char *job, bool is_of_hook,
                       enum ledger_status status)
 {
-    const struct definition_trigger outcome = {.outcome = follower->outcome};
-    const char *pattern = (const char *)follower->patterns.data;
-    const char *end = pattern + follower->patterns.size;
-    if ((!follower->wants_all && !upstream_fits(&outcome, status)) || strcmp(follower->job->name, job) == 0)
+    const struct definition_trigger outcome = {.outcome = downstream->outcome};
+    const char *pattern = (const char *)downstream->patterns.data;
+    const char *end = pattern + downstream->patterns.size;
+    if ((!downstream->wants_all && !upstream_fits(&outcome, status)) ||
+        strcmp(downstream->job->name, job) == 0)
         return false;
     for (; pattern < end; pattern += strlen(pattern) + 1)
-        if (upstream_means(pattern, job, is_of_hook))
+        if (upstream_matches(pattern, job, is_of_hook))
             return true;
     return false;
 }
 
-// --- what came ---
+// --- storing completions ---
 
 static void remove_first(struct ends *ends)
 {
@@ -106,7 +108,7 @@ static void remove_first(struct ends *ends)
     SORTED_REMOVE(ends->items, ends->count, 0);
 }
 
-// The last end of a job stays, for those who want the latest of several.
+// Returns true if the same job has a newer completion. The newest is kept for triggers that use `latest`.
 static bool is_superseded(const struct ends *ends, const struct ends_item *item)
 {
     for (size_t i = 0; i < ends->count; i++)
@@ -116,16 +118,16 @@ static bool is_superseded(const struct ends *ends, const struct ends_item *item)
     return false;
 }
 
-static void make_room(struct causes *causes)
+static void evict_old(struct causes *causes)
 {
-    struct ends *ends = &causes->ends;
+    struct ends *ends = &causes->completions;
     while (ends->count && (ends->count >= ENDS_COUNT_MAX || ends->size > ENDS_SIZE_MAX ||
                            (ends->items[0]->end.ended_ms < causes->self->wall_ms - KEEP_MS &&
                             is_superseded(ends, ends->items[0]))))
         remove_first(ends);
 }
 
-static bool is_here(const struct ends *ends, const struct event_row *row)
+static bool is_stored(const struct ends *ends, const struct event_row *row)
 {
     for (size_t i = ends->count; i-- > 0;)
         if (ends->items[i]->index == row->index && hash_equal(&ends->items[i]->record, &row->record))
@@ -133,12 +135,12 @@ static bool is_here(const struct ends *ends, const struct event_row *row)
     return false;
 }
 
-static void add_item(struct causes *causes, const struct event_row *row, const struct ends_item *shape)
+static void add_item(struct causes *causes, const struct event_row *row, const struct ends_item *fields)
 {
-    struct ends *ends = &causes->ends;
-    make_room(causes);
+    struct ends *ends = &causes->completions;
+    evict_old(causes);
     struct ends_item *item = base_alloc(1, sizeof *item);
-    *item = *shape;
+    *item = *fields;
     item->record = row->record;
     item->index = row->index;
     item->signer = row->signer;
@@ -152,7 +154,8 @@ static void add_item(struct causes *causes, const struct event_row *row, const s
     ends->size += item->envelope.size;
 }
 
-// A failure that is to be tried again is not the end of it. Parts are tried again, their whole is not.
+// Returns false for a failure that will be retried. A fan-out run is always final: only its tasks are
+// retried.
 static bool is_final(const struct causes *causes, const struct ends_item *item)
 {
     const struct job *job = jobs_find(causes->jobs, item->occurrence.job);
@@ -161,48 +164,50 @@ static bool is_final(const struct causes *causes, const struct ends_item *item)
            !retry_is_wanted(definition, item->attempt, item->end.status, item->end.ended_ms);
 }
 
-// Who waits for it to end well is told that it did not; a pattern that fits many jobs waits for none of them.
-static void tell_not_due(struct causes *causes, const struct ends_item *shape)
+// Logs an upstream failure for each downstream job that names the upstream job exactly and needs it to
+// succeed.
+static void log_not_triggered(struct causes *causes, const struct ends_item *fields)
 {
-    const char *upstream = shape->occurrence.job;
-    bool is_news = causes->self->is_ready && shape->end.ended_ms > causes->self->wall_ms - TELL_MS &&
-                   shape->end.status != LEDGER_OK && is_final(causes, shape);
-    for (size_t i = 0; is_news && i < causes->ends.follower_count; i++) {
-        const struct ends_follower *follower = &causes->ends.followers[i];
-        const char *pattern = (const char *)follower->patterns.data;
-        const char *end = pattern + follower->patterns.size;
+    const char *upstream = fields->occurrence.job;
+    bool should_log = causes->self->is_ready && fields->end.ended_ms > causes->self->wall_ms - RECENT_MS &&
+                      fields->end.status != LEDGER_OK && is_final(causes, fields);
+    for (size_t i = 0; should_log && i < causes->completions.downstream_count; i++) {
+        const struct ends_downstream *downstream = &causes->completions.downstreams[i];
+        const char *pattern = (const char *)downstream->patterns.data;
+        const char *end = pattern + downstream->patterns.size;
         bool is_named = false;
         for (; pattern < end; pattern += strlen(pattern) + 1)
             is_named |= strcmp(pattern, upstream) == 0;
-        if (is_named && follower->outcome == DEFINITION_OUTCOME_OK &&
-            follower->job->tenure.role == TENURE_OWNER)
-            story_add(causes->self, follower->job, NULL, REASON_LOG_UPSTREAM_NOT_OK, upstream,
-                      ledger_status_text(shape->end.status));
+        if (is_named && downstream->outcome == DEFINITION_OUTCOME_OK &&
+            downstream->job->tenure.role == TENURE_OWNER)
+            story_add(causes->self, downstream->job, NULL, REASON_LOG_UPSTREAM_NOT_OK, upstream,
+                      ledger_status_text(fields->end.status));
     }
 }
 
-void ends_note(struct causes *causes, const struct event_row *row)
+void ends_add(struct causes *causes, const struct event_row *row)
 {
     bool is_result = row->kind == EVENT_ROW_RESULT, is_awaited = false;
     const struct ledger_result *result = &row->is.result;
     const struct ledger_verdict *verdict = &row->is.verdict;
-    const struct ends_item shape = {.occurrence = is_result ? result->occurrence : verdict->occurrence,
-                                    .end = {.status = is_result ? result->status : verdict->status,
-                                            .ended_ms = is_result ? result->ended_ms : verdict->at_ms},
-                                    .attempt = is_result ? MAX_OF(result->attempt, 1U) : 0};
-    bool of_hook = is_hook(causes, shape.occurrence.job);
-    ends_renew_followers(causes);
-    if (!causes->ends.follower_count ||
-        jobs_is_part(jobs_find(causes->jobs, shape.occurrence.job), &shape.occurrence.target))
-        return; // others come after the whole of a due time
-    for (size_t i = 0; i < causes->ends.follower_count; i++)
-        is_awaited |= is_wanted(&causes->ends.followers[i], shape.occurrence.job, of_hook, shape.end.status);
-    if (is_awaited && !is_here(&causes->ends, row))
-        add_item(causes, row, &shape);
-    tell_not_due(causes, &shape);
+    const struct ends_item fields = {.occurrence = is_result ? result->occurrence : verdict->occurrence,
+                                     .end = {.status = is_result ? result->status : verdict->status,
+                                             .ended_ms = is_result ? result->ended_ms : verdict->at_ms},
+                                     .attempt = is_result ? MAX_OF(result->attempt, 1U) : 0};
+    bool of_hook = is_hook(causes, fields.occurrence.job);
+    ends_refresh(causes);
+    if (!causes->completions.downstream_count ||
+        jobs_is_task(jobs_find(causes->jobs, fields.occurrence.job), &fields.occurrence.target))
+        return; // downstream jobs depend on a fan-out run, not on its tasks
+    for (size_t i = 0; i < causes->completions.downstream_count; i++)
+        is_awaited |=
+            is_wanted(&causes->completions.downstreams[i], fields.occurrence.job, of_hook, fields.end.status);
+    if (is_awaited && !is_stored(&causes->completions, row))
+        add_item(causes, row, &fields);
+    log_not_triggered(causes, &fields);
 }
 
-// --- telling those who wait ---
+// --- delivering results to downstream owners ---
 
 struct holders {
     struct node_id *ids; // owned
@@ -215,14 +220,14 @@ static void add_holder(struct holders *holders, const struct node_id *id)
         *APPEND(holders->ids, holders->count, holders->capacity) = *id;
 }
 
-// A job that runs on each node is owned by each.
+// Adds the job's owner and replicas to `holders` and, for a per-node job, every node that runs it.
 static void add_holders_of(struct causes *causes, const struct job *job, struct holders *holders)
 {
-    struct node_id keepers[REPLICATION_HOLDER_MAX];
+    struct node_id replicas[REPLICATION_HOLDER_MAX];
     const char *name = job->name;
-    size_t count = replication_find_holders(causes->ledger, &name, 1, keepers);
+    size_t count = replication_find_holders(causes->ledger, &name, 1, replicas);
     for (size_t i = 0; i < count; i++)
-        add_holder(holders, &keepers[i]);
+        add_holder(holders, &replicas[i]);
     for (const struct directory_node *node = NULL;
          job->spec.is_per_node && (node = directory_next(&causes->self->directory, node));)
         if (!node->is_revoked && fleet_is_counted(causes->fleet, &node->id) &&
@@ -232,18 +237,18 @@ static void add_holders_of(struct causes *causes, const struct job *job, struct 
 
 void ends_offer(struct causes *causes, const struct hash *record, struct bytes envelope)
 {
-    const struct ends *ends = &causes->ends;
+    const struct ends *ends = &causes->completions;
     struct holders holders = {0};
-    for (size_t i = 0; i < ends->follower_count; i++) {
+    for (size_t i = 0; i < ends->downstream_count; i++) {
         bool is_awaited = false;
         for (size_t k = ends->count; !is_awaited && k-- > 0;) {
             const struct ends_item *item = ends->items[k];
             const char *of = item->occurrence.job;
             is_awaited = hash_equal(&item->record, record) &&
-                         is_wanted(&ends->followers[i], of, is_hook(causes, of), item->end.status);
+                         is_wanted(&ends->downstreams[i], of, is_hook(causes, of), item->end.status);
         }
         if (is_awaited)
-            add_holders_of(causes, ends->followers[i].job, &holders);
+            add_holders_of(causes, ends->downstreams[i].job, &holders);
     }
     if (holders.count)
         replication_record_at(causes->ledger, record, envelope, holders.ids, holders.count);
@@ -252,8 +257,8 @@ void ends_offer(struct causes *causes, const struct hash *record, struct bytes e
 
 void ends_offer_again(struct causes *causes, const struct job *job)
 {
-    const struct ends *ends = &causes->ends;
-    ends_renew_followers(causes);
+    const struct ends *ends = &causes->completions;
+    ends_refresh(causes);
     for (size_t i = 0; i < ends->count; i++) {
         const struct ends_item *item = ends->items[i];
         bool is_recent = item->end.ended_ms > causes->self->wall_ms - ENDS_WINDOW_MS;
@@ -263,7 +268,7 @@ void ends_offer_again(struct causes *causes, const struct job *job)
     }
 }
 
-// --- what a job comes after ---
+// --- matching dependencies ---
 
 static bool is_named(const struct definition *definition, const char *downstream, const char *job,
                      bool is_hook)
@@ -277,7 +282,7 @@ static bool is_named(const struct definition *definition, const char *downstream
 
 void ends_view_init(struct ends_view *view, const struct causes *causes, const struct job *job)
 {
-    const struct ends *ends = &causes->ends;
+    const struct ends *ends = &causes->completions;
     *view = (struct ends_view){.ends = base_alloc(ends->count + 1, sizeof *view->ends),
                                .items = base_alloc(ends->count + 1, sizeof *view->items)};
     for (size_t i = 0; i < ends->count; i++) {
@@ -301,23 +306,23 @@ void ends_view_deinit(struct ends_view *view)
 bool ends_find(const struct upstream_trigger *of, const struct ends_view *view, size_t newest,
                struct ends_found *ret)
 {
-    struct upstream_end chosen[LIMIT_UPSTREAM_COUNT_MAX];
+    struct upstream_result chosen[LIMIT_UPSTREAM_COUNT_MAX];
     ret->count = upstream_choose(of, view->ends, view->count, newest, ret->chosen);
     for (size_t i = 0; i < ret->count; i++)
         chosen[i] = view->ends[ret->chosen[i]];
     return ret->count && upstream_cause(of, chosen, ret->count, &ret->cause);
 }
 
-bool ends_has_news(const struct causes *causes)
+bool ends_has_pending(const struct causes *causes)
 {
-    return causes->ends.looked != causes->ends.serial;
+    return causes->completions.processed != causes->completions.serial;
 }
 
-// --- what it was ---
+// --- proving and explaining an occurrence ---
 
-// Finds again what made this occurrence. The view is the caller's to let go of, found or not.
-static bool find_again(const struct causes *causes, const struct job *job, const struct known_key *key,
-                       struct ends_view *view, struct ends_found *ret)
+// Finds the completions that triggered this occurrence. The caller must free `view`, even on failure.
+static bool find_upstreams(const struct causes *causes, const struct job *job, const struct known_key *key,
+                           struct ends_view *view, struct ends_found *ret)
 {
     ends_view_init(view, causes, job);
     const struct definition *definition = jobs_definition(causes->jobs, job);
@@ -331,18 +336,18 @@ static bool find_again(const struct causes *causes, const struct job *job, const
     return false;
 }
 
-bool ends_show(struct causes *causes, const struct job *job, const struct known_key *key)
+bool ends_prove(struct causes *causes, const struct job *job, const struct known_key *key)
 {
     struct ends_view view;
     struct ends_found found;
-    bool is_found = find_again(causes, job, key, &view, &found);
+    bool is_found = find_upstreams(causes, job, key, &view, &found);
     for (size_t i = 0; is_found && i < found.count; i++) {
         const struct ends_item *item = view.items[found.chosen[i]];
         if (!node_id_equal(&item->signer, &causes->self->id))
             runner_feed_node(causes->self, &item->signer);
-        const struct frame frame = {.kind = FRAME_SHOW,
+        const struct frame frame = {.kind = FRAME_PROOF,
                                     .cause = key->cause,
-                                    .place = (uint8_t)i,
+                                    .upstream_index = (uint8_t)i,
                                     .index = (uint16_t)item->index,
                                     .data = buffer_view(&item->envelope)};
         outbox_frame(&causes->self->outbox, &frame);
@@ -356,7 +361,7 @@ bool ends_send(struct causes *causes, const struct job *job, const struct known_
 {
     struct ends_view view;
     struct ends_found found;
-    bool is_found = find_again(causes, job, key, &view, &found);
+    bool is_found = find_upstreams(causes, job, key, &view, &found);
     for (size_t i = 0; to && is_found && i < found.count; i++) {
         const struct bytes envelope = buffer_view(&view.items[found.chosen[i]]->envelope);
         (void)replication_send(causes->ledger, to, &envelope, 1);
@@ -370,9 +375,9 @@ struct reason ends_explain(const struct causes *causes, const struct job *job, c
     struct ends_view view;
     struct ends_found found;
     struct reason reason = {0};
-    bool is_found = find_again(causes, job, key, &view, &found);
+    bool is_found = find_upstreams(causes, job, key, &view, &found);
     for (size_t i = 0; is_found && i < found.count; i++) {
-        const struct upstream_end *end = &view.ends[found.chosen[i]];
+        const struct upstream_result *end = &view.ends[found.chosen[i]];
         reason_append(
             &reason,
             reason_make(REASON_BY_UPSTREAM, end->job, ledger_status_text(end->status), end->due_ms).packed);

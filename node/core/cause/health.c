@@ -14,9 +14,9 @@
 #include <string.h>
 
 enum {
-    AHEAD_MS = 60 * 1000, // by which clocks that are trusted may differ
-    MISSED_WAIT_S = 10,   // for what is caught up: a gap and its end are one message
-    OLD_MS = 60 * 1000,   // what was written before comes with a history, and not in order
+    AHEAD_MS = 60 * 1000, // maximum skew between trusted clocks
+    MISSED_WAIT_S = 10,   // wait for catch-up runs, so that a gap and its recovery give one alert
+    OLD_MS = 60 * 1000,   // older records arrive through history sync, possibly out of order
     OLD_WAIT_S = 30,
 };
 
@@ -24,19 +24,20 @@ void health_deinit(struct health *health)
 {
     free(health->channels);
     free(health->reports);
-    free(health->readings);
-    free(health->hearers);
+    free(health->queries);
+    free(health->recipients);
     free(health->unsent);
     *health = (struct health){0};
 }
 
-void health_follow(struct causes *causes, struct job *job, bool is_channel)
+void health_set_channel(struct causes *causes, struct job *job, bool is_channel)
 {
     struct health *health = &causes->health;
     if (job->health.is_channel == is_channel)
         return;
     job->health.is_channel = is_channel;
-    job->health.is_asked = job->health.is_read = false; // of a channel more is read
+    // A channel needs more history, so query the disk again
+    job->health.is_queried = job->health.is_read = false;
     for (size_t i = health->channel_count; i-- > 0;)
         if (health->channels[i] == job)
             SORTED_REMOVE(health->channels, health->channel_count, i);
@@ -49,25 +50,25 @@ void health_reset_job(struct job *job)
     job->health = (struct job_health){.is_channel = job->health.is_channel};
 }
 
-// --- as seen here ---
+// --- local observations ---
 
-void health_note_bad(struct job *job, enum ledger_status status, int64_t due_ms)
+void health_set_failed(struct job *job, enum ledger_status status, int64_t due_ms)
 {
     struct job_health *health = &job->health;
     bool was_bad = health->bad_ms > health->good_ms, is_same = was_bad && health->status == status;
     if (due_ms <= 0 || due_ms < health->bad_ms || (due_ms == health->bad_ms && status <= health->status) ||
         (is_same && status == LEDGER_BLOCKED))
         return;
-    health->is_unsaid |= !is_same;
+    health->is_unreported |= !is_same;
     if (!was_bad && !health->wait_s && status == LEDGER_MISSED)
         health->wait_s = MISSED_WAIT_S;
     health->bad_ms = due_ms;
     health->status = (uint8_t)status;
 }
 
-static void note_good(struct job_health *health, int64_t due_ms)
+static void record_success(struct job_health *health, int64_t due_ms)
 {
-    health->is_unsaid |= health->bad_ms > health->good_ms && due_ms >= health->bad_ms;
+    health->is_unreported |= health->bad_ms > health->good_ms && due_ms >= health->bad_ms;
     health->good_ms = MAX_OF(health->good_ms, due_ms);
 }
 
@@ -85,15 +86,15 @@ static int64_t time_of(const struct event_row *row)
     return verdict->status == LEDGER_BLOCKED ? verdict->occurrence.due_ms : verdict->last_due_ms;
 }
 
-// Parts are tried again, their whole is not.
-static bool is_tried_again(const struct causes *causes, const struct job *job, const struct event_row *row)
+// Returns true if the failed run will be retried. A fan-out run never is: only its tasks are retried.
+static bool will_retry(const struct causes *causes, const struct job *job, const struct event_row *row)
 {
     return row->kind == EVENT_ROW_RESULT && !job->spec.fanout_kind &&
            retry_is_wanted(jobs_definition(causes->jobs, job), MAX_OF(row->is.result.attempt, 1U),
                            row->is.result.status, row->is.result.ended_ms);
 }
 
-void health_note(struct causes *causes, const struct event_row *row)
+void health_apply(struct causes *causes, const struct event_row *row)
 {
     const struct ledger_occurrence *of = row_occurrence(row);
     struct job *job = jobs_find(causes->jobs, of->job);
@@ -106,25 +107,25 @@ void health_note(struct causes *causes, const struct event_row *row)
         end.due_ms > causes->self->wall_ms + AHEAD_MS)
         return;
     if (end.status == LEDGER_OK)
-        note_good(&job->health, end.due_ms);
-    if (!jobs_went_wrong(&end) || is_tried_again(causes, job, row))
+        record_success(&job->health, end.due_ms);
+    if (!jobs_is_failure(&end) || will_retry(causes, job, row))
         return;
     if (end.due_ms > job->health.bad_ms && row_written_ms(row) < causes->self->wall_ms - OLD_MS)
         job->health.wait_s = OLD_WAIT_S;
-    health_note_bad(job, end.status, end.due_ms);
+    health_set_failed(job, end.status, end.due_ms);
 }
 
 struct message_health health_of(const struct job *job)
 {
-    struct message_health said = {.life = job->life,
-                                  .bad_ms = job->health.bad_ms,
-                                  .good_ms = job->health.good_ms,
-                                  .status = (enum ledger_status)job->health.status};
-    snprintf(said.job, sizeof said.job, "%s", job->name);
-    return said;
+    struct message_health message = {.life = job->life,
+                                     .bad_ms = job->health.bad_ms,
+                                     .good_ms = job->health.good_ms,
+                                     .status = (enum ledger_status)job->health.status};
+    snprintf(message.job, sizeof message.job, "%s", job->name);
+    return message;
 }
 
-// --- as others report ---
+// --- reports from peers ---
 
 static int by_subject(const void *element, const void *key)
 {
@@ -133,19 +134,19 @@ static int by_subject(const void *element, const void *key)
     return order ? order : memcmp(&a->from, &b->from, sizeof a->from);
 }
 
-void health_hear(struct causes *causes, const struct node_id *from, const struct message_health *said)
+void health_receive(struct causes *causes, const struct node_id *from, const struct message_health *message)
 {
     struct health *health = &causes->health;
-    const struct job *job = jobs_find(causes->jobs, said->job);
-    const struct jobs_last last = {said->bad_ms, said->status};
-    if (!health->channel_count || !job || !job->row || job->life != said->life ||
-        MAX_OF(said->bad_ms, said->good_ms) > causes->self->wall_ms + AHEAD_MS ||
-        (said->bad_ms && !jobs_went_wrong(&last)))
+    const struct job *job = jobs_find(causes->jobs, message->job);
+    const struct jobs_last last = {message->bad_ms, message->status};
+    if (!health->channel_count || !job || !job->row || job->life != message->life ||
+        MAX_OF(message->bad_ms, message->good_ms) > causes->self->wall_ms + AHEAD_MS ||
+        (message->bad_ms && !jobs_is_failure(&last)))
         return;
     const struct health_report report = {.subject = news_subject(job->name, job->life),
                                          .from = job->spec.is_per_node ? *from : (struct node_id){{0}},
-                                         .said = *said,
-                                         .heard_ms = causes->self->now_ms};
+                                         .message = *message,
+                                         .received_ms = causes->self->now_ms};
     size_t at;
     if (sorted_find(SORTED(health->reports, health->report_count, by_subject), &report, &at))
         health->reports[at] = report;
@@ -153,12 +154,12 @@ void health_hear(struct causes *causes, const struct node_id *from, const struct
         *SORTED_INSERT(health->reports, health->report_count, health->report_capacity, at) = report;
 }
 
-void health_forget(struct causes *causes)
+void health_expire(struct causes *causes)
 {
     struct health *health = &causes->health;
     size_t kept = 0;
     for (size_t i = 0; i < health->report_count; i++)
-        if (causes->self->now_ms - health->reports[i].heard_ms < HEALTH_KEEP_MS)
+        if (causes->self->now_ms - health->reports[i].received_ms < HEALTH_KEEP_MS)
             health->reports[kept++] = health->reports[i];
     health->report_count = kept;
 }

@@ -1,9 +1,9 @@
-// member_change.h - how a change of who is in the fleet is named as the cause of a run.
+// member_change.h - the cause hash of a membership event (join, leave, dead).
 //
-// Every node sees for itself that another came, left or died. What they see is one change when it is of one
-// node, of one boot of its agent (its generation) and, for a node that died or left, of the last thing it
-// said about itself (its incarnation). A node that comes with a new boot has incarnation 0 here; one that
-// comes back in the same boot has the incarnation at which it was lost.
+// Each node detects membership changes independently. Two observations are the same event if they agree on
+// the kind of change, the node, its generation (agent boot counter) and its gossip incarnation. A join after
+// an agent restart uses incarnation 0; a rejoin without a restart uses the incarnation at which the node was
+// lost.
 #ifndef NODE_CORE_CAUSE_MEMBER_CHANGE_H
 #define NODE_CORE_CAUSE_MEMBER_CHANGE_H
 

@@ -1,18 +1,18 @@
-// news.h - what a channel is told about one job or machine, and when: pure.
+// news.h - alert policy: pure functions that decide which alert a channel gets about a job or node, and when.
 //
-//              it goes wrong: BEGAN                           a day has passed: STILL
-//   well  -------------------------------->  told to be bad  -------------------------.
+//              failure: FAILING                               after 24 h: REMINDER
+//   ok    -------------------------------->  reported failing  -----------------------.
 //    | ^  <--------------------------------               ^---------------------------'
-//    '-'       it is well again: WELL
-//   it went wrong and is well again before anybody was told: PASSED
+//    '-'       recovery: RECOVERED
+//   failed and recovered before any alert was sent: TRANSIENT
 //
-// A piece of news is the cause of an occurrence of the channel, and not a hash but the news itself. So the
-// ledger of the channel says what it has told, to whoever owns it, and nothing else has to be kept or handed
-// over. What is due follows from how things are and from what has arrived, not from what happened in between:
-// news that could not be delivered is due again, as it is true by then.
+// Each alert is an occurrence of the channel job, and its `cause` holds the encoded alert instead of a hash.
+// The channel's ledger therefore shows any owner what was sent, and no other state has to be handed over. The
+// next alert depends only on the current state and on what was delivered, so an undelivered alert is sent
+// again with current content.
 //
-// Each subject has a budget of its own. Bad news is never held back. A job that keeps coming and going stays
-// "bad" until nothing has gone wrong for NEWS_CALM_MS, so it costs two messages an hour at most.
+// Rate limiting is per subject, and never delays a failure alert. A flapping job counts as failing until it
+// has had no failure for NEWS_CALM_MS, so it causes at most two alerts per hour.
 #ifndef NODE_CORE_CAUSE_NEWS_H
 #define NODE_CORE_CAUSE_NEWS_H
 
@@ -21,59 +21,61 @@
 #include "proto/reason.h"
 
 enum {
-    NEWS_PATIENCE_MS_DEFAULT = 600 * 1000, // with what is away or blocked: a reboot is no news
-    NEWS_REMINDER_MS = 24 * 3600 * 1000,   // less than ledger/known.h remembers
-    NEWS_FRESH_MS = 12 * 3600 * 1000,      // what went wrong longer ago, and is over, is no news
+    NEWS_GRACE_MS_DEFAULT = 600 * 1000,  // grace period for an offline node or blocked job; covers a reboot
+    NEWS_REMINDER_MS = 24 * 3600 * 1000, // must be less than the retention of ledger/known.h
+    NEWS_FRESH_MS = 12 * 3600 * 1000,    // an older failure that has since recovered is not reported
     NEWS_CALM_MS = 3600 * 1000,
-    NEWS_AGAIN_MS = 60 * 1000, // after what was not delivered; doubled each time
-    NEWS_AGAIN_MS_MAX = 3600 * 1000,
-    NEWS_STARTS_PER_HOUR = 600, // that a runner allows one channel; what it denies is due again
+    NEWS_RETRY_MS = 60 * 1000, // delay before retrying an undelivered alert; doubles each time
+    NEWS_RETRY_MS_MAX = 3600 * 1000,
+    NEWS_STARTS_PER_HOUR = 600, // the runner's limit per channel; denied alerts are retried
 };
 
-enum news_kind { NEWS_BEGAN = 1, NEWS_STILL, NEWS_WELL, NEWS_PASSED };
+enum news_kind { NEWS_FAILING = 1, NEWS_REMINDER, NEWS_RECOVERED, NEWS_TRANSIENT };
 
 struct news {
-    struct node_id subject; // a machine, or news_subject of a job
+    struct node_id subject; // a node id, or news_subject() of a job
     enum news_kind kind;
-    enum ledger_status status; // of what went wrong with a job; open: it is about a machine
-    uint8_t tries;             // in vain, before this one
-    int64_t at_ms;             // wall: it was made; of one subject the later counts
-    int64_t bad_ms;            // wall: what it speaks of went wrong
+    enum ledger_status status; // status of the job's failure, or LEDGER_OPEN for an alert about a node
+    uint8_t tries;             // number of earlier failed delivery attempts
+    int64_t at_ms;  // wall time of creation; a later alert supersedes earlier ones on the same subject
+    int64_t bad_ms; // wall time of the failure being reported
 };
 
 struct node_id news_subject(const char *job, uint64_t life);
-struct hash news_encode(const struct news *news);
-bool news_decode(const struct hash *cause, struct news *ret_news) WARN_UNUSED;
-enum reason_code news_reason(const struct hash *cause); // of the run that sends this alert
+struct hash news_encode(const struct news *alert);
+bool news_decode(const struct hash *cause, struct news *ret_alert) WARN_UNUSED;
+// Returns the trigger reason for the run that sends this alert
+enum reason_code news_reason(const struct hash *cause);
 
-enum news_fate { NEWS_UNDER_WAY, NEWS_DELIVERED, NEWS_UNDELIVERED };
+enum news_delivery { NEWS_IN_FLIGHT, NEWS_DELIVERED, NEWS_UNDELIVERED };
 
-struct news_past {       // what a channel's ledger has of one subject; zeroed: nothing
-    struct news last;    // kind 0: none
-    struct news heard;   // the last that was delivered
-    enum news_fate fate; // of `last`
+struct news_history {            // a channel's past alerts about one subject; all zero if there are none
+    struct news last;            // the latest alert; its kind is 0 if there is none
+    struct news delivered;       // the latest delivered alert
+    enum news_delivery delivery; // delivery state of `last`
     uint32_t delivered_count;
 };
 
-void news_add(struct news_past *past, const struct news *news, enum news_fate fate); // in any order
-bool news_is_pending(const struct news_past *past); // a word on the subject is owed, now or when it is well
+void news_add(struct news_history *history, const struct news *alert,
+              enum news_delivery delivery);               // order is irrelevant
+bool news_is_pending(const struct news_history *history); // true if an alert is due now or on recovery
 
-struct news_state { // how a subject is now
+struct news_state { // the current health of a job or node
     struct node_id subject;
     bool is_bad;
     enum ledger_status status; // as in struct news
-    int64_t bad_ms;            // wall: what went wrong last; 0: nothing is known to have
-    int64_t good_ms;           // wall: what went wrong up to then is over
+    int64_t bad_ms;            // wall time of the latest failure, or 0 if none is known
+    int64_t good_ms;           // failures up to this wall time are resolved
 };
 
 struct news_rules {
     int64_t wall_ms;
-    int64_t since_ms; // wall: the channel began; what was over by then is no news
-    int64_t patience_ms;
+    int64_t since_ms; // wall time of the channel's creation; failures resolved earlier are not reported
+    int64_t grace_ms;
 };
 
-// False: nothing is to be told now.
-bool news_next(const struct news_past *past, const struct news_state *state, const struct news_rules *rules,
-               struct news *ret_news);
+// Computes the next alert about a subject. Returns false if none is due now.
+bool news_next(const struct news_history *history, const struct news_state *state,
+               const struct news_rules *rules, struct news *ret_alert);
 
 #endif

@@ -2,8 +2,8 @@
 
 #include <string.h>
 
-// `*` alone, or for a whole namespace.
-static bool is_everybody(const char *pattern)
+// Returns true if the pattern matches all jobs, or all jobs of a namespace.
+static bool is_wildcard(const char *pattern)
 {
     const char *slash = strrchr(pattern, '/'), *name = slash ? slash + 1 : pattern;
     return name[0] && name[strspn(name, "*")] == 0;
@@ -14,15 +14,15 @@ bool upstream_is_hook(const struct definition *definition)
     for (size_t i = 0; i < definition->trigger_count; i++) {
         const struct definition_trigger *trigger = &definition->triggers[i];
         for (size_t k = 0; trigger->kind == DEFINITION_AFTER && k < trigger->job_count; k++)
-            if (is_everybody(trigger->jobs[k]))
+            if (is_wildcard(trigger->jobs[k]))
                 return true;
     }
     return false;
 }
 
-bool upstream_means(const char *pattern, const char *job, bool is_hook)
+bool upstream_matches(const char *pattern, const char *job, bool is_hook)
 {
-    return name_fits(pattern, job) && !(is_hook && is_everybody(pattern));
+    return name_glob(pattern, job) && !(is_hook && is_wildcard(pattern));
 }
 
 bool upstream_is_named(const struct definition_trigger *trigger, const char *downstream, const char *job,
@@ -30,7 +30,7 @@ bool upstream_is_named(const struct definition_trigger *trigger, const char *dow
 {
     bool is_named = false;
     for (size_t i = 0; i < trigger->job_count; i++)
-        is_named |= upstream_means(trigger->jobs[i], job, is_hook);
+        is_named |= upstream_matches(trigger->jobs[i], job, is_hook);
     return is_named && strcmp(downstream, job) != 0;
 }
 
@@ -42,13 +42,13 @@ bool upstream_fits(const struct definition_trigger *trigger, enum ledger_status 
            (status == LEDGER_OK) == (trigger->outcome == DEFINITION_OUTCOME_OK);
 }
 
-static bool is_same_moment(const struct upstream_end *a, const struct upstream_end *b)
+static bool is_same_moment(const struct upstream_result *a, const struct upstream_result *b)
 {
     return a->due_ms == b->due_ms && hash_equal(&a->cause, &b->cause);
 }
 
-// A total order, so that everybody calls the same end the latest.
-static bool is_later(const struct upstream_end *a, const struct upstream_end *b)
+// Compares results in a total order, so that all nodes agree on which one is the latest.
+static bool is_later(const struct upstream_result *a, const struct upstream_result *b)
 {
     if (a->ended_ms != b->ended_ms)
         return a->ended_ms > b->ended_ms;
@@ -56,39 +56,42 @@ static bool is_later(const struct upstream_end *a, const struct upstream_end *b)
     return order ? order > 0 : a->status > b->status;
 }
 
-// What an end has to be to stand for one of the jobs of the trigger.
-struct wish {
+// Search criteria for the result of one upstream job.
+struct criteria {
     const struct definition_trigger *trigger;
     const char *downstream;
-    const char *job;                  // as the trigger names it
-    const struct upstream_end *along; // of the same moment as this; NULL: of any
-    const struct upstream_end *until; // not later than this; NULL: any
+    const char *job;                     // name or pattern, as written in the trigger
+    const struct upstream_result *along; // require the same due time and cause as this result, unless NULL
+    const struct upstream_result *until; // exclude results later than this one, unless NULL
 };
 
-static bool grants(const struct wish *wish, const struct upstream_end *end)
+static bool meets(const struct criteria *criteria, const struct upstream_result *end)
 {
-    return upstream_means(wish->job, end->job, end->is_hook) && strcmp(wish->downstream, end->job) != 0 &&
-           (!wish->along || is_same_moment(end, wish->along)) &&
-           (!wish->until || !is_later(end, wish->until));
+    return upstream_matches(criteria->job, end->job, end->is_hook) &&
+           strcmp(criteria->downstream, end->job) != 0 &&
+           (!criteria->along || is_same_moment(end, criteria->along)) &&
+           (!criteria->until || !is_later(end, criteria->until));
 }
 
-// The latest; for one moment the latest that fits, as the outcome of an occurrence may still rise.
-static bool find_end(const struct wish *wish, const struct upstream_end *ends, size_t count, size_t *ret_at)
+// Finds the latest result that meets the criteria; fails if its outcome does not match the trigger. When
+// matching by due time, other outcomes are skipped, because an occurrence's outcome can still change.
+static bool find_result(const struct criteria *criteria, const struct upstream_result *ends, size_t count,
+                        size_t *ret_at)
 {
     size_t found = count;
     for (size_t i = 0; i < count; i++) {
-        bool counts =
-            grants(wish, &ends[i]) && (!wish->along || upstream_fits(wish->trigger, ends[i].status));
+        bool counts = meets(criteria, &ends[i]) &&
+                      (!criteria->along || upstream_fits(criteria->trigger, ends[i].status));
         if (counts && (found == count || is_later(&ends[i], &ends[found])))
             found = i;
     }
-    if (found == count || !upstream_fits(wish->trigger, ends[found].status))
+    if (found == count || !upstream_fits(criteria->trigger, ends[found].status))
         return false;
     *ret_at = found;
     return true;
 }
 
-size_t upstream_choose(const struct upstream_trigger *of, const struct upstream_end *ends, size_t count,
+size_t upstream_choose(const struct upstream_trigger *of, const struct upstream_result *ends, size_t count,
                        size_t newest, size_t ret_chosen[LIMIT_UPSTREAM_COUNT_MAX])
 {
     const struct definition_trigger *trigger = of->trigger;
@@ -100,18 +103,18 @@ size_t upstream_choose(const struct upstream_trigger *of, const struct upstream_
         ret_chosen[0] = newest;
         return 1;
     }
-    struct wish wish = {.trigger = trigger, .downstream = of->downstream};
-    *(trigger->latest ? &wish.until : &wish.along) = &ends[newest];
+    struct criteria criteria = {.trigger = trigger, .downstream = of->downstream};
+    *(trigger->latest ? &criteria.until : &criteria.along) = &ends[newest];
     for (size_t i = 0; i < trigger->job_count; i++) {
-        wish.job = trigger->jobs[i];
-        if (!find_end(&wish, ends, count, &chosen[i]))
+        criteria.job = trigger->jobs[i];
+        if (!find_result(&criteria, ends, count, &chosen[i]))
             return 0;
     }
     memcpy(ret_chosen, chosen, trigger->job_count * sizeof *chosen);
     return trigger->job_count;
 }
 
-static struct hash cause_of_moment(const struct upstream_trigger *of, const struct upstream_end *end)
+static struct hash cause_of_moment(const struct upstream_trigger *of, const struct upstream_result *end)
 {
     struct hasher hasher;
     hasher_start(&hasher, "katydid-join-1");
@@ -122,7 +125,7 @@ static struct hash cause_of_moment(const struct upstream_trigger *of, const stru
     return hasher_finish(&hasher);
 }
 
-static struct hash cause_of_latest(const struct upstream_trigger *of, const struct upstream_end *chosen,
+static struct hash cause_of_latest(const struct upstream_trigger *of, const struct upstream_result *chosen,
                                    size_t count)
 {
     struct hasher hasher;
@@ -134,21 +137,21 @@ static struct hash cause_of_latest(const struct upstream_trigger *of, const stru
     return hasher_finish(&hasher);
 }
 
-static bool is_all(const struct upstream_trigger *of, const struct upstream_end *chosen, size_t count)
+static bool is_all(const struct upstream_trigger *of, const struct upstream_result *chosen, size_t count)
 {
     const struct definition_trigger *trigger = of->trigger;
     bool is_complete = count == trigger->job_count;
     for (size_t i = 0; is_complete && i < count; i++) {
-        const struct wish wish = {.trigger = trigger,
-                                  .downstream = of->downstream,
-                                  .job = trigger->jobs[i],
-                                  .along = trigger->latest ? NULL : &chosen[0]};
-        is_complete = grants(&wish, &chosen[i]) && upstream_fits(trigger, chosen[i].status);
+        const struct criteria criteria = {.trigger = trigger,
+                                          .downstream = of->downstream,
+                                          .job = trigger->jobs[i],
+                                          .along = trigger->latest ? NULL : &chosen[0]};
+        is_complete = meets(&criteria, &chosen[i]) && upstream_fits(trigger, chosen[i].status);
     }
     return is_complete;
 }
 
-bool upstream_cause(const struct upstream_trigger *of, const struct upstream_end *chosen, size_t count,
+bool upstream_cause(const struct upstream_trigger *of, const struct upstream_result *chosen, size_t count,
                     struct hash *ret_cause)
 {
     const struct definition_trigger *trigger = of->trigger;

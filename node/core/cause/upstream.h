@@ -1,56 +1,57 @@
-// upstream.h - jobs that come after other jobs: which ends make one due, and what that occurrence is called.
+// upstream.h - job dependencies: decides which upstream results trigger a downstream job, and computes the
+// cause.
 //
-// An end is one outcome of one occurrence of another job, or of a stretch of its due times that share one.
-// Whoever knows the same ends finds the same causes, so an occurrence that comes after others has one id on
-// every node. The owner of the downstream job chooses ends (upstream_choose) and the runner is shown the same
-// ones and checks them (upstream_cause), with the same functions.
+// A result here is the outcome of one upstream occurrence, or of a range of due times with the same outcome.
+// The same results always give the same cause, so a downstream occurrence has the same id on every node. The
+// owner selects results with upstream_choose(), and the runner verifies them with upstream_cause().
 //
-// - any of several: each end that fits makes one occurrence; its cause is the id of the upstream occurrence.
-// - all of the same moment: once each job has an end that fits, for one due time. What has no due time is of
-//   one moment when it has one cause, so two jobs after a third can be joined again.
-// - all, the latest: each time one of them ends while the latest end of every one fits.
+// - any: each matching result triggers one occurrence, whose cause is the id of the upstream occurrence.
+// - all, same due time (fan-in): fires once every upstream job has a matching result for one due time.
+//   Occurrences without a due time match if they share a cause, so diamond-shaped graphs work.
+// - all, latest: fires whenever an upstream job finishes and the latest result of every upstream job matches.
 //
-// A job never comes after itself, whatever its patterns say. A hook, a job that comes after everybody (`*`,
-// or `night/*`: of one namespace), is for the jobs that do the work: it does not hear of other hooks, so
-// alerts that fail do not feed on each other. Whoever wants to come after a hook names it.
+// A job never depends on itself. A hook is a job that depends on all jobs (`*`) or on a whole namespace
+// (`night/*`). These patterns do not match other hooks, so failing alert jobs cannot trigger each other. To
+// depend on a hook, name it explicitly.
 #ifndef NODE_CORE_CAUSE_UPSTREAM_H
 #define NODE_CORE_CAUSE_UPSTREAM_H
 
 #include "proto/definition.h"
 #include "proto/ledger.h"
 
-struct upstream_end {
+struct upstream_result {
     const char *job; // "namespace/name"; borrowed
     struct occurrence_id occurrence;
-    int64_t due_ms;    // nominal; of a stretch the first; 0: it has none
-    struct hash cause; // zero: it has a due time
+    int64_t due_ms;    // nominal due time (the first, for a range), or 0 if there is none
+    struct hash cause; // zero for a calendar occurrence
     enum ledger_status status;
     int64_t ended_ms;
-    bool is_hook; // the job is one, as far as is known here
+    bool is_hook; // the upstream job is a hook, as far as this node knows
 };
 
-// Does the definition come after everybody, by some trigger?
+// Returns true if the job is a hook: one of its triggers depends on all jobs, or on a whole namespace.
 bool upstream_is_hook(const struct definition *definition);
-// Does the pattern stand for this job? A job that is itself the downstream is for the caller to tell apart.
-bool upstream_means(const char *pattern, const char *job, bool is_hook);
-// Is `job` one of those that `downstream` comes after?
+// Returns true if the pattern matches `job`. The caller must exclude the downstream job itself.
+bool upstream_matches(const char *pattern, const char *job, bool is_hook);
+// Returns true if this trigger makes `downstream` depend on `job`.
 bool upstream_is_named(const struct definition_trigger *trigger, const char *downstream, const char *job,
                        bool is_hook);
-// Is this status among the outcomes the trigger waits for?
+// Returns true if `status` is an outcome that the trigger waits for.
 bool upstream_fits(const struct definition_trigger *trigger, enum ledger_status status);
 
-struct upstream_trigger { // which trigger of which job
+struct upstream_trigger { // identifies one trigger of a downstream job
     const char *downstream;
     const struct definition_trigger *trigger;
-    uint16_t index; // in the definition
+    uint16_t index; // position of the trigger in the definition
 };
 
-// Which ends make the downstream job due, now that ends[newest] has come. Writes their indexes, one for `any`
-// and one for each job of the trigger, in its order, for `all`. Returns how many; 0: it is not due by that.
-size_t upstream_choose(const struct upstream_trigger *of, const struct upstream_end *ends, size_t count,
+// Selects the results that trigger the downstream job now that ends[newest] has arrived. Writes one index for
+// `any`, or one per upstream job (in trigger order) for `all`. Returns their number, or 0 if nothing fires.
+size_t upstream_choose(const struct upstream_trigger *of, const struct upstream_result *ends, size_t count,
                        size_t newest, size_t ret_chosen[LIMIT_UPSTREAM_COUNT_MAX]);
-// The cause of the occurrence that these ends make, as upstream_choose chose them. False: they make none.
-bool upstream_cause(const struct upstream_trigger *of, const struct upstream_end *chosen, size_t count,
+// Computes the cause from the results selected by upstream_choose(). Returns false if they do not satisfy the
+// trigger.
+bool upstream_cause(const struct upstream_trigger *of, const struct upstream_result *chosen, size_t count,
                     struct hash *ret_cause) WARN_UNUSED;
 
 #endif

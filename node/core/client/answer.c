@@ -27,8 +27,8 @@ static void answer_free(struct answer *answer)
     free(answer->segments);
     free(answer->unreachable);
     free(answer->live);
-    free(answer->metering.sources);
-    free(answer->metering.standings);
+    free(answer->metrics.sources);
+    free(answer->metrics.statuses);
     if (answer->list) {
         heap_deinit(&answer->list->soonest);
         free(answer->list->owners);
@@ -65,7 +65,7 @@ struct answer *answer_new(struct answers *answers, uint64_t client, const struct
     return answer;
 }
 
-// Nobody waits for what the others say to this any more.
+// Stops waiting for the peers' replies to `query`.
 static void forget_peers(struct answers *answers, uint64_t query)
 {
     for (size_t i = answers->peer_count; i-- > 0;)
@@ -166,9 +166,10 @@ static void finish(struct answers *answers, struct answer *answer, uint32_t exit
         .kind = CONTROL_REPLY_END,
         .last = true,
         .exit_status = exit_status,
-        .text = answer->is_cut ? "more happened in one millisecond than can be told; ask job by job" : "",
+        .text =
+            answer->is_truncated ? "too many runs in one millisecond to list; query one job at a time" : "",
         .next_ms = answer->next_ms,
-        .complete = count == 0 && !answer->is_cut,
+        .complete = count == 0 && !answer->is_truncated,
         .unreachable = names,
         .unreachable_count = count};
     answer_reply(answers, answer->client, &reply);
@@ -185,7 +186,7 @@ void answer_finish_anyway(struct answers *answers, struct answer *answer)
     finish(answers, answer, 0);
 }
 
-// The disk is asked again with the next step: rows of one query come after the writes before it.
+// Makes waiting requests query the disk again in the next step. A query sees all writes queued before it.
 void answer_cause_settled(struct answers *answers, const struct hash *cause)
 {
     for (size_t i = 0; !hash_is_zero(cause) && i < answers->count; i++) {
@@ -210,7 +211,7 @@ static void reply_segment(struct answers *answers, struct answer *answer,
     answer_reply(answers, answer->client, &reply);
 }
 
-// Segments of a page come from several nodes; each index is kept once, in order.
+// Segments may arrive from several nodes, so they are sorted and deduplicated by index.
 void answer_logs_row(struct answer *answer, const struct event_row *row)
 {
     const struct ledger_segment *segment = &row->is.segment;
@@ -230,8 +231,8 @@ void answer_logs_row(struct answer *answer, const struct event_row *row)
     buffer_add(&kept->data, segment->data.data, segment->data.size);
 }
 
-// No more than a page: a source that lacks some in between has told of later ones instead, and up to those
-// another source has not told all. The first page of the union is complete in any case.
+// Sends at most one page. The merged segments are guaranteed complete only that far: a source with gaps
+// returns later segments, which the other sources have not reached yet.
 void answer_reply_page(struct answers *answers, struct answer *answer)
 {
     for (size_t i = 0; i < answer->segment_count; i++) {
@@ -265,7 +266,7 @@ void answer_run_ended(struct answers *answers, const struct run_id *run)
         struct answer *answer = answers->items[i];
         if (answer->stage != ANSWER_FOLLOWING || !run_id_equal(&answer->run, run))
             continue;
-        answer->follow = false; // what was not said yet is read from the disk first
+        answer->follow = false; // any unsent output is read from disk first
         if (answer->is_behind)
             continue;
         answer_close(answers, answer, 0, "%s", "");

@@ -1,8 +1,8 @@
-// watch.h - what happens on this node, kept for a moment for those who watch: people here, and other nodes.
+// watch.h - buffers live updates from this node for subscribers: local clients and other nodes.
 //
-// While nobody does, a note costs one comparison. Else notes wait until api/api_watch.c passes them on. They
-// are for eyes alone and may be lost: so many a second are kept, twice as many of what went wrong, and the
-// others are counted.
+// Without subscribers an update costs one comparison. Otherwise updates are queued until api/api_watch.c
+// sends them. They are for display only and may be dropped: they are rate-limited per second (failures get
+// twice the limit), and the excess is only counted.
 #ifndef NODE_CORE_CLIENT_WATCH_H
 #define NODE_CORE_CLIENT_WATCH_H
 
@@ -11,58 +11,58 @@
 struct job;
 
 enum {
-    WATCH_NOTES_PER_S = 200,    // of this node
-    WATCH_HEARD_PER_S = 500,    // of the whole fleet, by one who watches
-    WATCH_SIZE_MAX = 32 * 1024, // of the notes that wait: one message
-    WATCH_RECORDS_PER_S = 8,    // that go ahead of gossip
+    WATCH_UPDATES_PER_S = 200,  // rate limit for updates from this node
+    WATCH_RECEIVED_PER_S = 500, // rate limit for updates that a subscriber receives from the whole fleet
+    WATCH_SIZE_MAX = 32 * 1024, // maximum bytes of queued updates; must fit in one message
+    WATCH_RECORDS_PER_S = 8,    // rate limit for records sent directly instead of waiting for gossip
     WATCH_PEER_COUNT_MAX = 64,
-    WATCH_PACE_MS = 20,      // between two passings on; the first after a silence does not wait
-    WATCH_LEFT_OUT_MS = 250, // the same where there is only to say that some were left out
+    WATCH_FLUSH_MS = 20,  // minimum interval between two flushes
+    WATCH_DROPS_MS = 250, // minimum interval between flushes that only report dropped updates
     WATCH_LEASE_MS = 30 * 1000,
     WATCH_RENEW_MS = 10 * 1000,
 };
 
-struct watch_peer { // another node, at which somebody watches
+struct watch_peer { // another node that has subscribed
     struct node_id id;
-    uint64_t until_ms; // monotonic
+    uint64_t until_ms; // monotonic expiry time of the subscription
 };
 
-struct watch_member { // as it was told last
+struct watch_member { // a node's state as last sent to subscribers
     struct node_id id;
-    uint64_t print;
+    uint64_t fingerprint;
 };
 
 struct watch {
     struct watch_peer *peers; // owned
     size_t peer_count, peer_capacity;
-    struct bytes *notes; // owned, and what they point to: encoded replies
-    size_t note_count, note_capacity, note_size;
-    uint32_t noted_count, heard_count, record_count; // in this second
-    uint64_t unnoted_count;                          // left out here, and not said yet
-    uint64_t second_ms, passed_ms; // monotonic: when this second began; when notes were last passed on
+    struct bytes *updates; // encoded replies; the array and its contents are owned
+    size_t update_count, update_capacity, update_size;
+    uint32_t queued_count, received_count, record_count; // counts for the current second
+    uint64_t local_drops;                                // local updates dropped and not reported yet
+    uint64_t second_ms, flushed_ms; // monotonic times: start of the current second; last flush
 
-    // While somebody watches at this node:
+    // The remaining fields are used while a local client is subscribed.
     bool is_watched;
-    char (*jobs)[NAME_JOB_ROOM]; // owned: that have changed
+    char (*jobs)[NAME_JOB_ROOM]; // owned; names of the jobs that changed
     size_t job_count, job_capacity;
-    struct watch_member *members; // owned, by id
+    struct watch_member *members; // owned, sorted by id
     size_t member_count, member_capacity;
-    uint64_t member_changes;     // how many there had been at the last look
-    uint64_t unheard_count;      // left out anywhere, and not said yet
-    uint64_t renew_ms, sorry_ms; // monotonic: when others are asked again; when that count was last said
+    uint64_t member_changes;          // membership change count at the last check
+    uint64_t fleet_drops;             // updates dropped on any node and not reported yet
+    uint64_t renew_ms, drops_sent_ms; // monotonic times: next subscription renewal; last report of drops
 };
 
 void watch_deinit(struct watch *watch);
-void watch_clear(struct watch *watch); // the notes were passed on
+void watch_clear(struct watch *watch); // frees the queued updates after a flush
 
-// Of this node's own doing. `job` may be NULL. A result that is open tells of a start.
+// Queues an update for a local result. `job` may be NULL. Status LEDGER_OPEN announces the start of a run.
 void watch_result(struct watch *watch, const struct job *job, const struct ledger_result *result);
 void watch_verdict(struct watch *watch, const struct job *job, const struct ledger_verdict *verdict);
-void watch_job(struct watch *watch, const char *name); // what is signed of it has changed
-void watch_count_left_out(struct watch *watch);        // makes a note of unnoted_count, whatever the bounds
+void watch_job(struct watch *watch, const char *name); // reports a change to the job's signed records
+void watch_report_drops(struct watch *watch);          // queues the drop count, bypassing the rate limit
 bool watch_is_within(uint32_t count, uint32_t per_s, enum ledger_status status);
 
-// Another node wants the notes until then; a time that has passed ends that.
+// Subscribes a peer until `until_ms`. A time in the past cancels the subscription.
 void watch_lease(struct watch *watch, const struct node_id *peer, uint64_t until_ms);
 
 #endif

@@ -8,136 +8,140 @@
 void book_deinit(struct book *book)
 {
     for (size_t i = 0; i < book->count; i++)
-        free(book->pages[i].lines);
-    free(book->pages);
-    book->pages = NULL;
+        free(book->rows[i].entries);
+    free(book->rows);
+    book->rows = NULL;
     book->count = 0;
 }
 
-struct book_page *book_find(const struct book *book, const struct node_id *node)
+struct book_row *book_find(const struct book *book, const struct node_id *node)
 {
     size_t at;
-    return sorted_find(SORTED(book->pages, book->count, sorted_by_node), node, &at) ? &book->pages[at] : NULL;
+    return sorted_find(SORTED(book->rows, book->count, sorted_by_node), node, &at) ? &book->rows[at] : NULL;
 }
 
 void book_set_members(struct book *book, const struct node_id *ids, size_t count)
 {
-    struct book_page *pages = base_alloc(count + 1, sizeof *pages);
+    struct book_row *rows = base_alloc(count + 1, sizeof *rows);
     for (size_t i = 0; i < count; i++) {
-        struct book_page *page = book_find(book, &ids[i]);
-        pages[i] = page ? *page : (struct book_page){.node = ids[i]};
-        if (page)
-            page->lines = NULL;
+        struct book_row *row = book_find(book, &ids[i]);
+        rows[i] = row ? *row : (struct book_row){.node = ids[i]};
+        if (row)
+            row->entries = NULL;
     }
     book_deinit(book);
-    book->pages = pages;
+    book->rows = rows;
     book->count = count;
 }
 
-// --- what members say ---
+// --- lists from nodes ---
 
-// What was granted stays so while it is listed: the member may not have heard of it yet.
-static void take_lines(struct book_page *page, const struct permit_list *list, uint64_t now_ms)
+// Replaces a row's entries with `list`. A granted permit stays granted while it is listed, because the node
+// may not have received the grant yet.
+static void replace_entries(struct book_row *row, const struct permit_list *list, uint64_t now_ms)
 {
-    struct book_line *lines = list->count ? base_alloc(list->count, sizeof *lines) : NULL;
-    size_t known_count = page->generation == list->generation ? page->count : 0;
+    struct book_entry *entries = list->count ? base_alloc(list->count, sizeof *entries) : NULL;
+    size_t known_count = row->generation == list->generation ? row->count : 0;
     for (size_t i = 0; i < list->count; i++) {
-        lines[i] = (struct book_line){.item = list->items[i], .since_ms = now_ms};
+        entries[i] = (struct book_entry){.item = list->items[i], .since_ms = now_ms};
         for (size_t k = 0; k < known_count; k++) {
-            if (page->lines[k].item.id != lines[i].item.id)
+            if (row->entries[k].item.id != entries[i].item.id)
                 continue;
-            lines[i].item.is_held |= page->lines[k].item.is_held;
-            lines[i].since_ms = page->lines[k].since_ms;
+            entries[i].item.is_held |= row->entries[k].item.is_held;
+            entries[i].since_ms = row->entries[k].since_ms;
             break;
         }
     }
-    free(page->lines);
-    page->lines = lines;
-    page->count = list->count;
-    page->generation = list->generation;
-    page->serial = list->serial;
+    free(row->entries);
+    row->entries = entries;
+    row->count = list->count;
+    row->generation = list->generation;
+    row->serial = list->serial;
 }
 
-// Generations tell nothing of which process is the later one: a disk may have been put back. An answer does.
-void book_hear(struct book_page *page, const struct permit_list *list, uint64_t now_ms)
+// Only a reply to our query can change the row's generation. Generation numbers alone do not show which
+// process is newer, because a disk may have been restored from a backup.
+void book_receive(struct book_row *row, const struct permit_list *list, uint64_t now_ms)
 {
-    bool is_answer = page->question && list->question == page->question;
-    bool is_same = !page->generation || page->generation == list->generation;
+    bool is_answer = row->query && list->challenge == row->query;
+    bool is_same = !row->generation || row->generation == list->generation;
     if (is_answer) {
-        page->stage = page->stage == BOOK_UNASKED ? BOOK_YIELDED : BOOK_TOLD;
-        page->question = 0;
-        page->is_doubted = false;
+        row->stage = row->stage == BOOK_UNASKED ? BOOK_YIELDED : BOOK_SYNCED;
+        row->query = 0;
+        row->is_suspect = false;
     } else if (!is_same) {
-        page->is_doubted = true;
+        row->is_suspect = true;
         return;
     }
-    if (!is_same || list->serial > page->serial)
-        take_lines(page, list, now_ms);
-    page->heard_ms = now_ms;
-    page->has_news |= list->count > 0;
+    if (!is_same || list->serial > row->serial)
+        replace_entries(row, list, now_ms);
+    row->received_ms = now_ms;
+    row->must_send |= list->count > 0;
 }
 
-// --- questions ---
+// --- queries ---
 
-const struct book_page *book_find_awaited(const struct book *book)
+const struct book_row *book_find_awaited(const struct book *book)
 {
-    const struct book_page *awaited = NULL;
+    const struct book_row *awaited = NULL;
     for (size_t i = 0; i < book->count; i++)
-        if (book->pages[i].stage < (awaited ? awaited->stage : BOOK_TOLD))
-            awaited = &book->pages[i];
+        if (book->rows[i].stage < (awaited ? awaited->stage : BOOK_SYNCED))
+            awaited = &book->rows[i];
     return awaited;
 }
 
 static bool has_waiting(const struct book *book)
 {
     for (size_t i = 0; i < book->count; i++) {
-        if (book->pages[i].is_doubted)
-            return true; // for all that is known
-        for (size_t k = 0; k < book->pages[i].count; k++)
-            if (!book->pages[i].lines[k].item.is_held)
+        if (book->rows[i].is_suspect)
+            return true; // the node's unknown list may contain a waiting request
+        for (size_t k = 0; k < book->rows[i].count; k++)
+            if (!book->rows[i].entries[k].item.is_held)
                 return true;
     }
     return false;
 }
 
-// `surveyed`: the stage whose members are asked now; BOOK_TOLD: none is. UINT64_MAX: never.
-static uint64_t ask_time_ms(const struct book_page *page, enum book_stage surveyed)
+// Returns when to query the node next, or UINT64_MAX for never. `surveyed` is the stage whose nodes are being
+// queried in this round, or BOOK_SYNCED if no round is in progress.
+static uint64_t query_time_ms(const struct book_row *row, enum book_stage surveyed)
 {
-    if (page->stage != BOOK_TOLD && page->stage != surveyed)
+    if (row->stage != BOOK_SYNCED && row->stage != surveyed)
         return UINT64_MAX;
-    if (page->question)
-        return page->asked_ms + BOOK_AGAIN_MS;
-    if (page->stage != BOOK_TOLD || page->is_doubted)
+    if (row->query)
+        return row->queried_ms + BOOK_RETRY_MS;
+    if (row->stage != BOOK_SYNCED || row->is_suspect)
         return 0;
-    return page->count ? page->heard_ms + BOOK_SILENT_MS : UINT64_MAX; // its last, empty list may be lost
+    // Its final, empty list may have been lost
+    return row->count ? row->received_ms + BOOK_SILENT_MS : UINT64_MAX;
 }
 
-static void ask(struct book *book, struct book_page *page, uint64_t now_ms)
+static void start_query(struct book *book, struct book_row *row, uint64_t now_ms)
 {
-    page->tries = page->question ? (uint8_t)MIN_OF(page->tries + 1, UINT8_MAX) : 0;
-    while (!page->question)
-        page->question = ++book->question;
-    page->asked_ms = now_ms;
-    page->has_news = true;
+    row->tries = row->query ? (uint8_t)MIN_OF(row->tries + 1, UINT8_MAX) : 0;
+    while (!row->query)
+        row->query = ++book->query;
+    row->queried_ms = now_ms;
+    row->must_send = true;
 }
 
-static uint64_t ask_all(struct book *book, size_t open_max, uint64_t now_ms)
+static uint64_t start_queries(struct book *book, size_t open_max, uint64_t now_ms)
 {
-    const struct book_page *awaited = has_waiting(book) ? book_find_awaited(book) : NULL;
-    enum book_stage surveyed = awaited ? awaited->stage : BOOK_TOLD;
+    const struct book_row *awaited = has_waiting(book) ? book_find_awaited(book) : NULL;
+    enum book_stage surveyed = awaited ? awaited->stage : BOOK_SYNCED;
     uint64_t next_ms = UINT64_MAX;
     size_t open_count = 0;
     for (size_t i = 0; i < book->count; i++)
-        open_count += book->pages[i].question && ask_time_ms(&book->pages[i], surveyed) != UINT64_MAX;
+        open_count += book->rows[i].query && query_time_ms(&book->rows[i], surveyed) != UINT64_MAX;
     for (size_t i = 0; i < book->count; i++) {
-        struct book_page *page = &book->pages[i];
-        if (!page->question && open_count >= open_max)
+        struct book_row *row = &book->rows[i];
+        if (!row->query && open_count >= open_max)
             continue;
-        if (ask_time_ms(page, surveyed) <= now_ms) {
-            open_count += !page->question;
-            ask(book, page, now_ms);
+        if (query_time_ms(row, surveyed) <= now_ms) {
+            open_count += !row->query;
+            start_query(book, row, now_ms);
         }
-        next_ms = MIN_OF(next_ms, ask_time_ms(page, surveyed));
+        next_ms = MIN_OF(next_ms, query_time_ms(row, surveyed));
     }
     return next_ms;
 }
@@ -145,8 +149,8 @@ static uint64_t ask_all(struct book *book, size_t open_max, uint64_t now_ms)
 // --- permits ---
 
 struct place {
-    struct book_page *page;
-    struct book_line *line;
+    struct book_row *page;
+    struct book_entry *line;
 };
 
 int book_compare(const struct permit_list_item *a, const struct permit_list_item *b)
@@ -160,7 +164,7 @@ int book_compare(const struct permit_list_item *a, const struct permit_list_item
     return strcmp(a->job, b->job);
 }
 
-// Pages are in order of their nodes, and lines as they were listed.
+// Sorts by scope, then service order. Ties are broken by node id, then by position in the node's list.
 static int compare_places(const void *left, const void *right)
 {
     const struct place *a = left, *b = right;
@@ -181,7 +185,7 @@ static uint64_t gathered_ms(const struct place *places, size_t count)
     return at_ms;
 }
 
-// The places are those of one scope, in order.
+// Grants permits within one scope. `places` must be sorted in service order.
 static void grant_scope(const struct place *places, size_t count, bool may_grant)
 {
     size_t held_count = 0, limit = SIZE_MAX;
@@ -190,7 +194,7 @@ static void grant_scope(const struct place *places, size_t count, bool may_grant
         limit = MIN_OF(limit, item->limit);
         if (!item->is_held && (!may_grant || held_count >= limit))
             break;
-        places[held_count].page->has_news |= !item->is_held;
+        places[held_count].page->must_send |= !item->is_held;
         item->is_held = true;
     }
     for (size_t i = held_count; i < count; i++) {
@@ -204,10 +208,10 @@ static uint64_t grant_all(struct book *book, uint64_t now_ms)
     struct place *places = NULL;
     size_t count = 0, capacity = 0;
     uint64_t next_ms = UINT64_MAX;
-    bool is_whole = !book_find_awaited(book);
+    bool is_synced = !book_find_awaited(book);
     for (size_t i = 0; i < book->count; i++)
-        for (size_t k = 0; k < book->pages[i].count; k++)
-            *APPEND(places, count, capacity) = (struct place){&book->pages[i], &book->pages[i].lines[k]};
+        for (size_t k = 0; k < book->rows[i].count; k++)
+            *APPEND(places, count, capacity) = (struct place){&book->rows[i], &book->rows[i].entries[k]};
     if (!count)
         return next_ms;
     book->used_ms = now_ms;
@@ -216,7 +220,7 @@ static uint64_t grant_all(struct book *book, uint64_t now_ms)
         while (end < count && places[end].line->item.scope == places[first].line->item.scope)
             end++;
         uint64_t at_ms = gathered_ms(places + first, end - first);
-        grant_scope(places + first, end - first, is_whole && at_ms <= now_ms);
+        grant_scope(places + first, end - first, is_synced && at_ms <= now_ms);
         if (at_ms > now_ms)
             next_ms = MIN_OF(next_ms, at_ms);
     }
@@ -226,22 +230,22 @@ static uint64_t grant_all(struct book *book, uint64_t now_ms)
 
 uint64_t book_decide(struct book *book, size_t open_max, uint64_t now_ms)
 {
-    uint64_t ask_ms = ask_all(book, open_max, now_ms), grant_ms = grant_all(book, now_ms);
+    uint64_t ask_ms = start_queries(book, open_max, now_ms), grant_ms = grant_all(book, now_ms);
     return MIN_OF(ask_ms, grant_ms);
 }
 
-struct permit_list book_tell(const struct book *book, const struct book_page *page)
+struct permit_list book_reply(const struct book *book, const struct book_row *row)
 {
-    const struct book_page *awaited = page->count ? book_find_awaited(book) : NULL;
-    struct permit_list list = {.generation = page->generation,
-                               .serial = page->serial,
-                               .question = page->question,
+    const struct book_row *awaited = row->count ? book_find_awaited(book) : NULL;
+    struct permit_list list = {.generation = row->generation,
+                               .serial = row->serial,
+                               .challenge = row->query,
                                .awaited = awaited ? awaited->node : (struct node_id){{0}},
-                               .items = base_alloc(page->count + 1, sizeof *list.items),
-                               .count = page->count};
+                               .items = base_alloc(row->count + 1, sizeof *list.items),
+                               .count = row->count};
     memcpy(list.group, book->group, sizeof list.group);
-    for (size_t i = 0; i < page->count; i++) {
-        const struct book_line *line = &page->lines[i];
+    for (size_t i = 0; i < row->count; i++) {
+        const struct book_entry *line = &row->entries[i];
         list.items[i] = line->item;
         list.items[i].held_count = line->item.is_held ? 0 : line->held_count;
         if (list.items[i].held_count)

@@ -1,76 +1,76 @@
-// book.h - what the owner of a group knows of it, whom it has to ask, and who gets a permit: pure.
+// book.h - the permit table that a concurrency group's owner uses to grant permits (pure logic, no I/O).
 //
-// A book has a page for each member, with the last list of that one (proto/permit_list.h). It is never
-// stored. Nothing is granted from it until every member has answered twice:
+// The table has one row per node, holding that node's latest permit list (proto/permit_list.h). It is never
+// persisted. No permit is granted until every node has answered two queries:
 //
-//               answers                  answers a question that was put after all had answered once
-//   UNASKED ------------> YIELDED ---------------------------------------------------------------> TOLD
+//               replies                  replies to a query sent after all nodes replied once
+//   UNASKED ------------> YIELDED ---------------------------------------------------------------> SYNCED
 //
-// A member answers only whom it takes for the owner, and has closed a book of its own by then. One that it
-// opens later needs an answer from here, which closes this one. So when all have answered once nobody else
-// grants any more; and the second answer tells what was granted meanwhile, and makes void what is still on
-// its way (permits.h). There are no epochs that a liar could raise, and no time-out but death. Members are
-// asked only when somebody waits; one that comes later is asked alone.
+// A node replies only to the node that it regards as the owner, and closes its own table first. To open a
+// table later it needs a reply from us, which closes ours. So after the first round no other node grants
+// permits. The second round reports what was granted meanwhile and invalidates grants in flight (permits.h).
+// There is no epoch that a malicious node could raise, and no timeout other than the failure detector. Nodes
+// are queried only while a run is waiting; a node that joins later is queried on its own.
 //
-// Within a scope the higher priority goes first, then the earlier due time, then the name of the job; nobody
-// goes past one that waits. It gets a permit when fewer are held than it allows, and than any holder does.
+// Within a scope, requests are served strictly in order of priority, due time and job name. A request is
+// granted if the number of held permits is below its own limit and the limit of every holder.
 #ifndef NODE_CORE_GROUP_BOOK_H
 #define NODE_CORE_GROUP_BOOK_H
 
 #include "proto/permit_list.h"
 
 enum {
-    BOOK_GATHER_MS = 200,  // what is due at one instant on several nodes is heard of before any of it goes
-    BOOK_AGAIN_MS = 1000,  // an unanswered question is repeated
-    BOOK_SILENT_MS = 7000, // who has something in the book and says nothing for so long is asked
+    BOOK_GATHER_MS = 200,  // delay before granting, to collect simultaneous requests from other nodes
+    BOOK_RETRY_MS = 1000,  // retry interval for an unanswered query
+    BOOK_SILENT_MS = 7000, // a node with entries in the table is queried after this much silence
 };
 
-enum book_stage { BOOK_UNASKED, BOOK_YIELDED, BOOK_TOLD };
+enum book_stage { BOOK_UNASKED, BOOK_YIELDED, BOOK_SYNCED };
 
-struct book_line {
-    struct permit_list_item item;   // is_held: or granted
-    uint64_t since_ms;              // in this book
-    uint16_t held_count;            // of one that waits: in its scope
-    const struct book_line *holder; // one of those; good from book_decide to the next change
+struct book_entry {
+    struct permit_list_item item;    // item.is_held is also set once the permit is granted
+    uint64_t since_ms;               // time at which the entry was added to this table
+    uint16_t held_count;             // for a waiting entry: number of permits held in its scope
+    const struct book_entry *holder; // one of those holders; valid from book_decide() until the next change
 };
 
-struct book_page {
-    struct node_id node; // first
+struct book_row {
+    struct node_id node; // must be first
     enum book_stage stage;
-    bool is_doubted;             // a process spoke for it that is not the one on this page
-    bool has_news;               // it is to be told what is on its page
-    bool is_called;              // for the caller: a link was opened only to ask it
-    uint8_t tries;               // in vain, of this question
-    uint64_t generation, serial; // of its list; 0: it has told none
-    uint64_t question;           // that is open; 0: none
-    uint64_t asked_ms, heard_ms;
-    struct book_line *lines; // owned
+    bool is_suspect;             // a list arrived from a different generation of this node
+    bool must_send;              // the row must be sent to the node
+    bool opened_link;            // set by the caller: a link was opened only to query this node
+    uint8_t tries;               // number of times the current query was repeated
+    uint64_t generation, serial; // identify the node's latest list; 0 if none was received
+    uint64_t query;              // id of the outstanding query, or 0 if none
+    uint64_t queried_ms, received_ms;
+    struct book_entry *entries; // owned
     size_t count;
 };
 
-struct book { // zeroed, with a name and a question, it is empty
+struct book { // to initialize: zero it, then set the group name and a random query id
     char group[NAME_JOB_ROOM];
-    uint64_t question;       // the last one put; begins by chance, so that no answer to another book fits
-    struct book_page *pages; // owned, by node
+    uint64_t query; // last query id; starts at a random value so that replies to other tables do not match
+    struct book_row *rows; // owned, sorted by node
     size_t count;
-    uint64_t used_ms; // when it last had a line
-    uint64_t look_ms; // for the caller: when it is looked at next
+    uint64_t used_ms;  // last time at which the table had an entry
+    uint64_t check_ms; // set by the caller: time of the next book_decide()
 };
 
-void book_deinit(struct book *book);
-// These are the members now, in order of their ids. What the others held is free.
-void book_set_members(struct book *book, const struct node_id *ids, size_t count);
-struct book_page *book_find(const struct book *book, const struct node_id *node); // NULL: no member
-void book_hear(struct book_page *page, const struct permit_list *list, uint64_t now_ms);
+void book_deinit(struct book *table);
+// Sets the member nodes; `ids` must be sorted. Permits held by removed nodes are released.
+void book_set_members(struct book *table, const struct node_id *ids, size_t count);
+struct book_row *book_find(const struct book *table, const struct node_id *node); // NULL if not a member
+void book_receive(struct book_row *row, const struct permit_list *list, uint64_t now_ms);
 
-// Puts the questions that are due, while fewer than `open_max` are open, and grants what can be granted. Who
-// has to hear of either `has_news`. Returns when there is more to do, unless something is heard before.
-uint64_t book_decide(struct book *book, size_t open_max, uint64_t now_ms);
-const struct book_page *book_find_awaited(const struct book *book); // NULL: all have told
-// What a member is told, right after book_decide. For permit_list_deinit.
-struct permit_list book_tell(const struct book *book, const struct book_page *page);
+// Starts the queries that are due, up to `open_max` outstanding, and grants permits where possible. Marks the
+// rows that must be sent. Returns the time of the next call, unless a list arrives earlier.
+uint64_t book_decide(struct book *table, size_t open_max, uint64_t now_ms);
+const struct book_row *book_find_awaited(const struct book *table); // returns an unsynced row, or NULL
+// Builds the list to send to a node. Call right after book_decide(); free with permit_list_deinit().
+struct permit_list book_reply(const struct book *table, const struct book_row *row);
 
-// <0: `a` goes first; 0: it is for the caller to say.
+// Orders permit requests. Returns < 0 if `a` is served first, or 0 for a tie that the caller must break.
 int book_compare(const struct permit_list_item *a, const struct permit_list_item *b);
 
 #endif

@@ -19,30 +19,30 @@ void groups_init(struct groups *groups, struct net *net, struct jobs *jobs)
     *groups = (struct groups){.net = net, .permits = {.jobs = jobs}};
 }
 
-static void close_book(struct groups *groups, size_t at)
+static void close_table(struct groups *groups, size_t at)
 {
-    book_deinit(groups->books[at]);
-    free(groups->books[at]);
-    SORTED_REMOVE(groups->books, groups->count, at);
+    book_deinit(groups->tables[at]);
+    free(groups->tables[at]);
+    SORTED_REMOVE(groups->tables, groups->count, at);
 }
 
 void groups_forget(struct groups *groups)
 {
     while (groups->count)
-        close_book(groups, groups->count - 1);
+        close_table(groups, groups->count - 1);
 }
 
 void groups_deinit(struct groups *groups)
 {
     groups_forget(groups);
     permits_deinit(&groups->permits);
-    free(groups->books);
+    free(groups->tables);
     free(groups->view.members);
     free(groups->view.owners);
     *groups = (struct groups){0};
 }
 
-// --- who is there ---
+// --- membership view ---
 
 static bool is_self(const struct groups *groups, const struct node_id *id)
 {
@@ -87,26 +87,27 @@ static bool is_same_array(const void *a, size_t a_count, const void *b, size_t b
     return a_count == b_count && (!a_count || memcmp(a, b, a_count * size) == 0);
 }
 
-// A book is closed in the moment in which another is first: before that one is answered.
+// Applies a membership change. A permit table is closed as soon as another node ranks first, which guarantees
+// that it is closed before we reply to that node.
 static void view_changed(struct groups *groups)
 {
     for (size_t i = groups->count; i-- > 0;) {
-        struct book *book = groups->books[i];
+        struct book *book = groups->tables[i];
         if (!is_first(groups, book->group, &groups->net->self->id)) {
-            close_book(groups, i);
+            close_table(groups, i);
             continue;
         }
         book_set_members(book, groups->view.members, groups->view.member_count);
-        groups->look_ms = book->look_ms = 0;
+        groups->check_ms = book->check_ms = 0;
     }
     for (size_t i = 0; i < groups->permits.count; i++) {
         struct permits_group *group = groups->permits.groups[i];
         if (!is_first(groups, group->name, &group->owner))
-            groups->permits.tell_ms = group->tell_ms = 0;
+            groups->permits.send_ms = group->send_ms = 0;
     }
 }
 
-static void follow_view(struct groups *groups)
+static void update_view(struct groups *groups)
 {
     const struct self *self = groups->net->self;
     struct groups_view old = groups->view;
@@ -129,27 +130,28 @@ static void follow_view(struct groups *groups)
 
 const struct node_id *groups_find_owner(struct groups *groups, const char *group)
 {
-    follow_view(groups);
+    update_view(groups);
     return find_first(&groups->view, group);
 }
 
-// --- what is said ---
+// --- messages ---
 
 static void send_list(struct groups *groups, const struct node_id *to, enum message_type type,
                       const struct permit_list *list)
 {
     CLEANUP(buffer_deinit) struct buffer body = {0};
     permit_list_encode(list, &body);
-    (void)links_send(groups->net, to, type, buffer_view(&body)); // what is lost is said again
+    (void)links_send(groups->net, to, type, buffer_view(&body)); // lost lists are sent again later
 }
 
-static int compare_book(const void *element, const void *group)
+static int compare_table(const void *element, const void *group)
 {
     struct book *const *book = element;
     return strcmp((*book)->group, group);
 }
 
-// Does something wait whose job is in this group, as the table here has it?
+// Returns true if the list has a waiting request for a job that belongs to the group according to our job
+// table.
 static bool is_wanted(const struct groups *groups, const struct permit_list *list)
 {
     const struct jobs *jobs = groups->permits.jobs;
@@ -166,65 +168,67 @@ static bool is_wanted(const struct groups *groups, const struct permit_list *lis
     return false;
 }
 
-// Opens one where it is this node's to open.
-static struct book *find_book(struct groups *groups, const struct permit_list *list)
+// Returns the group's permit table, opening one if this node is the owner and a run is waiting; otherwise
+// NULL.
+static struct book *find_table(struct groups *groups, const struct permit_list *list)
 {
     struct self *self = groups->net->self;
     size_t at;
-    if (sorted_find(SORTED(groups->books, groups->count, compare_book), list->group, &at))
-        return groups->books[at];
+    if (sorted_find(SORTED(groups->tables, groups->count, compare_table), list->group, &at))
+        return groups->tables[at];
     if (!is_first(groups, list->group, &self->id) || !is_wanted(groups, list))
         return NULL;
     struct book *book = base_alloc(1, sizeof *book);
     memcpy(book->group, list->group, sizeof book->group);
-    book->question = random_u64(&self->random);
+    book->query = random_u64(&self->random);
     book->used_ms = self->now_ms;
     book_set_members(book, groups->view.members, groups->view.member_count);
-    *SORTED_INSERT(groups->books, groups->count, groups->capacity, at) = book;
+    *SORTED_INSERT(groups->tables, groups->count, groups->capacity, at) = book;
     return book;
 }
 
-// A machine has room for a few dozen links of its own, and a fleet may have thousands to be asked.
-static void hang_up(struct groups *groups, struct book_page *page)
+// Closes a link that was opened only for a query. A node can keep a few dozen links but may query thousands
+// of peers.
+static void close_query_link(struct groups *groups, struct book_row *row)
 {
-    struct link *link = links_find_node(groups->net, &page->node);
-    page->is_called = false;
-    if (link && !link->is_accepted && !page->count && groups->net->links.count > GROUPS_LINK_COUNT)
-        links_give_up(groups->net, link);
+    struct link *link = links_find_node(groups->net, &row->node);
+    row->opened_link = false;
+    if (link && !link->is_accepted && !row->count && groups->net->links.count > GROUPS_LINK_COUNT)
+        links_close(groups->net, link);
 }
 
-static void hear_member(struct groups *groups, const struct node_id *from, const struct permit_list *list)
+static void on_member_list(struct groups *groups, const struct node_id *from, const struct permit_list *list)
 {
-    struct book *book = find_book(groups, list);
-    struct book_page *page = book ? book_find(book, from) : NULL;
-    if (!page)
+    struct book *book = find_table(groups, list);
+    struct book_row *row = book ? book_find(book, from) : NULL;
+    if (!row)
         return;
-    book_hear(page, list, groups->net->self->now_ms);
-    groups->look_ms = book->look_ms = 0;
-    if (page->is_called && !page->question)
-        hang_up(groups, page);
+    book_receive(row, list, groups->net->self->now_ms);
+    groups->check_ms = book->check_ms = 0;
+    if (row->opened_link && !row->query)
+        close_query_link(groups, row);
 }
 
-static void tell_owner(struct groups *groups, const struct node_id *owner, const char *group,
-                       uint64_t question)
+static void send_to_owner(struct groups *groups, const struct node_id *owner, const char *group,
+                          uint64_t query)
 {
-    CLEANUP(permit_list_deinit) struct permit_list list = permits_list(&groups->permits, group, question);
+    CLEANUP(permit_list_deinit) struct permit_list list = permits_list(&groups->permits, group, query);
     if (is_self(groups, owner))
-        hear_member(groups, owner, &list);
+        on_member_list(groups, owner, &list);
     else
         send_list(groups, owner, MESSAGE_PERMITS, &list);
 }
 
-static void hear_owner(struct groups *groups, const struct node_id *from, const struct permit_list *list)
+static void on_owner_list(struct groups *groups, const struct node_id *from, const struct permit_list *list)
 {
     if (!is_first(groups, list->group, from))
         return;
-    permits_hear(&groups->permits, list);
-    if (list->question)
-        tell_owner(groups, from, list->group, list->question);
+    permits_receive(&groups->permits, list);
+    if (list->challenge)
+        send_to_owner(groups, from, list->group, list->challenge);
 }
 
-// Until this node is ready it does not know what runs here, and says nothing.
+// Messages are ignored until this node is ready, because it does not yet know which runs hold permits.
 bool groups_received(struct groups *groups, const struct node_id *from, enum message_type type,
                      struct bytes body)
 {
@@ -232,74 +236,76 @@ bool groups_received(struct groups *groups, const struct node_id *from, enum mes
     if (permit_list_decode(body, &list))
         return false;
     if (groups->net->self->is_ready) {
-        follow_view(groups);
-        (type == MESSAGE_PERMITS ? hear_member : hear_owner)(groups, from, &list);
+        update_view(groups);
+        (type == MESSAGE_PERMITS ? on_member_list : on_owner_list)(groups, from, &list);
     }
     permit_list_deinit(&list);
     return true;
 }
 
-// --- what is due ---
+// --- timers ---
 
-static void tell_member(struct groups *groups, const struct book *book, struct book_page *page)
+static void send_to_member(struct groups *groups, const struct book *book, struct book_row *row)
 {
-    CLEANUP(permit_list_deinit) struct permit_list list = book_tell(book, page);
-    page->has_news = false;
-    if (is_self(groups, &page->node)) {
-        hear_owner(groups, &page->node, &list);
+    CLEANUP(permit_list_deinit) struct permit_list list = book_reply(book, row);
+    row->must_send = false;
+    if (is_self(groups, &row->node)) {
+        on_owner_list(groups, &row->node, &list);
     } else {
-        page->is_called |= page->question && !links_find_node(groups->net, &page->node);
-        if (page->question && page->tries >= LINKS_DETOUR_TRIES) // the wire may be missing
-            links_try_detour(groups->net, &page->node);
-        send_list(groups, &page->node, MESSAGE_PERMITTED, &list);
+        row->opened_link |= row->query && !links_find_node(groups->net, &row->node);
+        if (row->query && row->tries >= LINKS_DETOUR_TRIES) // the direct route may be broken
+            links_try_detour(groups->net, &row->node);
+        send_list(groups, &row->node, MESSAGE_PERMITTED, &list);
     }
 }
 
-// This node is told last: its answer changes the book at once.
-static void keep_book(struct groups *groups, struct book *book)
+// Runs book_decide() and sends the changed rows. Our own row goes last, because its reply modifies the table.
+static void process_table(struct groups *groups, struct book *book)
 {
-    struct book_page *own = book_find(book, &groups->net->self->id);
+    struct book_row *own = book_find(book, &groups->net->self->id);
     uint64_t next_ms = book_decide(book, GROUPS_OPEN_MAX, groups->net->self->now_ms);
-    book->look_ms = MIN_OF(next_ms, book->used_ms + GROUPS_IDLE_MS);
+    book->check_ms = MIN_OF(next_ms, book->used_ms + GROUPS_IDLE_MS);
     for (size_t i = 0; i < book->count; i++)
-        if (book->pages[i].has_news && &book->pages[i] != own)
-            tell_member(groups, book, &book->pages[i]);
-    if (own->has_news)
-        tell_member(groups, book, own);
+        if (book->rows[i].must_send && &book->rows[i] != own)
+            send_to_member(groups, book, &book->rows[i]);
+    if (own->must_send)
+        send_to_member(groups, book, own);
 }
 
-static void keep_books(struct groups *groups, uint64_t now_ms)
+static void process_tables(struct groups *groups, uint64_t now_ms)
 {
-    groups->look_ms = UINT64_MAX;
+    groups->check_ms = UINT64_MAX;
     for (size_t i = groups->count; i-- > 0;) {
-        struct book *book = groups->books[i];
-        if (book->look_ms <= now_ms)
-            keep_book(groups, book);
+        struct book *book = groups->tables[i];
+        if (book->check_ms <= now_ms)
+            process_table(groups, book);
         if (book->used_ms + GROUPS_IDLE_MS <= now_ms)
-            close_book(groups, i);
+            close_table(groups, i);
         else
-            groups->look_ms = MIN_OF(groups->look_ms, book->look_ms);
+            groups->check_ms = MIN_OF(groups->check_ms, book->check_ms);
     }
 }
 
-static void tell_owners(struct groups *groups, uint64_t now_ms)
+static void send_to_owners(struct groups *groups, uint64_t now_ms)
 {
     struct permits *permits = &groups->permits;
-    permits->tell_ms = UINT64_MAX;
+    permits->send_ms = UINT64_MAX;
     for (size_t i = permits->count; i-- > 0;) {
         struct permits_group *group = permits->groups[i];
-        if (group->tell_ms > now_ms) {
-            permits->tell_ms = MIN_OF(permits->tell_ms, group->tell_ms);
+        if (group->send_ms > now_ms) {
+            permits->send_ms = MIN_OF(permits->send_ms, group->send_ms);
             continue;
         }
         const struct node_id *first = find_first(&groups->view, group->name);
-        const struct node_id owner = first ? *first : groups->net->self->id; // which has no book then
+        // No owner, so the list is ignored
+        const struct node_id owner = first ? *first : groups->net->self->id;
         if (!node_id_equal(&owner, &group->owner))
-            group->unheard_ms = 0;
+            group->silent_ms = 0;
         group->owner = owner;
-        if (permits_is_unheard(group, now_ms) && !is_self(groups, &owner)) // the wire may be missing
+        if (permits_is_unanswered(group, now_ms) &&
+            !is_self(groups, &owner)) // the direct route may be broken
             links_try_detour(groups->net, &owner);
-        tell_owner(groups, &owner, group->name, 0);
+        send_to_owner(groups, &owner, group->name, 0);
     }
 }
 
@@ -308,18 +314,18 @@ void groups_tick(struct groups *groups)
     uint64_t now_ms = groups->net->self->now_ms;
     if (!groups->count && !groups->permits.count)
         return;
-    follow_view(groups);
+    update_view(groups);
     permits_sweep(&groups->permits);
-    if (groups->permits.tell_ms <= now_ms)
-        tell_owners(groups, now_ms);
-    if (groups->look_ms <= now_ms)
-        keep_books(groups, now_ms);
+    if (groups->permits.send_ms <= now_ms)
+        send_to_owners(groups, now_ms);
+    if (groups->check_ms <= now_ms)
+        process_tables(groups, now_ms);
 }
 
 uint64_t groups_deadline_ms(const struct groups *groups)
 {
-    uint64_t tell_ms = groups->permits.count ? groups->permits.tell_ms : UINT64_MAX;
-    uint64_t look_ms = groups->count ? groups->look_ms : UINT64_MAX;
+    uint64_t tell_ms = groups->permits.count ? groups->permits.send_ms : UINT64_MAX;
+    uint64_t look_ms = groups->count ? groups->check_ms : UINT64_MAX;
     uint64_t at_ms = groups->permits.jobs->queue.left ? 0 : MIN_OF(tell_ms, look_ms);
     return MAX_OF(at_ms, groups->net->self->now_ms);
 }

@@ -12,14 +12,14 @@
 
 static void permit_free(struct permit *permit)
 {
-    free(permit->behind);
+    free(permit->holder);
     free(permit);
 }
 
 void permits_deinit(struct permits *permits)
 {
     for (size_t i = 0; i < permits->count; i++) {
-        for (struct permit *permit; (permit = tree_take_any(&permits->groups[i]->permits));)
+        for (struct permit *permit; (permit = tree_pop_any(&permits->groups[i]->permits));)
             permit_free(permit);
         free(permits->groups[i]);
     }
@@ -73,7 +73,8 @@ static struct permits_group *get_group(struct permits *permits, const struct def
     return group;
 }
 
-// Nodes without the label count together.
+// Returns this node's scope: a hash of its value for the label `per`. Nodes without the label share one
+// scope.
 static uint64_t scope_of(const struct self *self, const char *per)
 {
     const struct directory_node *node = directory_find(&self->directory, &self->id);
@@ -97,13 +98,13 @@ void permits_add(struct permits *permits, const struct job *job, struct queue_en
     permit->scope = scope_of(permits->jobs->self, definition->group.per);
     permit->due_ms = due_ms;
     permit->limit = (uint16_t)definition->group.limit;
-    permit->priority = entry->wish.priority;
+    permit->priority = entry->params.priority;
     permit->is_held = entry->state != QUEUE_WAITING;
     memcpy(permit->job, job->name, strlen(job->name));
     queue_set_gate(&permits->jobs->queue, entry, &permit->gate);
-    tree_add(&permit->group->permits, &permit->by_turn, permit);
+    tree_add(&permit->group->permits, &permit->by_rank, permit);
     permit->group->waiting_count += !permit->is_held;
-    permits->tell_ms = permit->group->tell_ms = 0;
+    permits->send_ms = permit->group->send_ms = 0;
 }
 
 const struct permit *permits_of(const struct queue_entry *entry)
@@ -116,9 +117,9 @@ const char *permits_group_name(const struct permit *permit)
     return strchr(permit->group->name, '/') + 1;
 }
 
-bool permits_is_unheard(const struct permits_group *group, uint64_t now_ms)
+bool permits_is_unanswered(const struct permits_group *group, uint64_t now_ms)
 {
-    return group->unheard_ms && now_ms - group->unheard_ms >= PERMITS_UNHEARD_MS;
+    return group->silent_ms && now_ms - group->silent_ms >= PERMITS_SILENT_MS;
 }
 
 void permits_sweep(struct permits *permits)
@@ -129,7 +130,7 @@ void permits_sweep(struct permits *permits)
         queue->left = permit->gate.next_left;
         (void)tree_remove(&permit->group->permits, permit);
         permit->group->waiting_count -= !permit->is_held;
-        permits->tell_ms = permit->group->tell_ms = 0;
+        permits->send_ms = permit->group->send_ms = 0;
         permit_free(permit);
     }
 }
@@ -140,7 +141,7 @@ static void list_group(struct permits_group *group, struct permit_list *list)
     list->items = base_alloc(count + 1, sizeof *list->items);
     for (struct permit *permit = tree_find_first(&group->permits); list->count < count;
          permit = tree_find_after(&group->permits, permit)) {
-        if (list->question || !permit->last_serial || permit->last_serial != group->serial)
+        if (list->challenge || !permit->last_serial || permit->last_serial != group->serial)
             permit->first_serial = list->serial;
         permit->last_serial = list->serial;
         list->items[list->count++] = item_of(permit);
@@ -152,7 +153,7 @@ struct permit_list permits_list(struct permits *permits, const char *name, uint6
 {
     const struct self *self = permits->jobs->self;
     struct permit_list list = {
-        .generation = self->generation, .serial = ++permits->serial, .question = question};
+        .generation = self->generation, .serial = ++permits->serial, .challenge = question};
     size_t at;
     snprintf(list.group, sizeof list.group, "%s", name);
     permits_sweep(permits);
@@ -160,11 +161,11 @@ struct permit_list permits_list(struct permits *permits, const char *name, uint6
     if (!group)
         return list;
     list_group(group, &list);
-    group->tell_ms = self->now_ms + (group->waiting_count ? PERMITS_AGAIN_MS : PERMITS_REPEAT_MS);
-    permits->tell_ms = MIN_OF(permits->tell_ms, group->tell_ms);
-    if (!group->waiting_count || !group->unheard_ms)
-        group->unheard_ms = group->waiting_count ? self->now_ms : 0;
-    if (permits_is_unheard(group, self->now_ms))
+    group->send_ms = self->now_ms + (group->waiting_count ? PERMITS_RETRY_MS : PERMITS_REPEAT_MS);
+    permits->send_ms = MIN_OF(permits->send_ms, group->send_ms);
+    if (!group->waiting_count || !group->silent_ms)
+        group->silent_ms = group->waiting_count ? self->now_ms : 0;
+    if (permits_is_unanswered(group, self->now_ms))
         group->awaited = group->owner;
     if (!list.count) {
         SORTED_REMOVE(permits->groups, permits->count, at);
@@ -173,27 +174,27 @@ struct permit_list permits_list(struct permits *permits, const char *name, uint6
     return list;
 }
 
-static void hear_item(struct permits *permits, struct permit *permit, const struct permit_list_item *item)
+static void apply_item(struct permits *permits, struct permit *permit, const struct permit_list_item *item)
 {
     uint64_t now_ms = permits->jobs->self->now_ms;
     if (!item->is_held) {
         permit->held_count = item->held_count;
         if (item->held_count) {
-            free(permit->behind);
-            permit->behind = base_copy_text(item->job);
+            free(permit->holder);
+            permit->holder = base_copy_text(item->job);
         }
         return;
     }
     (void)tree_remove(&permit->group->permits, permit);
     permit->is_held = true;
-    tree_add(&permit->group->permits, &permit->by_turn, permit);
+    tree_add(&permit->group->permits, &permit->by_rank, permit);
     permit->group->waiting_count--;
     permit->waited_ms = queue_entry_spent_ms(permit->gate.entry, QUEUE_WAITING, now_ms);
     queue_open_gate(&permits->jobs->queue, permit->gate.entry, now_ms);
 }
 
-// Those that wait and stood in the last list. Others may have come before them since; then the next list is
-// about to be made, and its answer will do.
+// Collects the waiting permits that were in the last list sent. Any that newer requests have pushed past the
+// size limit are left for the reply to the next list.
 static size_t collect_listed(const struct permits_group *group, struct permit *out[LIMIT_PERMIT_COUNT_MAX])
 {
     struct permit *permit = tree_find_first(&group->permits);
@@ -206,7 +207,7 @@ static size_t collect_listed(const struct permits_group *group, struct permit *o
     return count;
 }
 
-void permits_hear(struct permits *permits, const struct permit_list *list)
+void permits_receive(struct permits *permits, const struct permit_list *list)
 {
     const struct self *self = permits->jobs->self;
     struct permit *listed[LIMIT_PERMIT_COUNT_MAX];
@@ -218,9 +219,9 @@ void permits_hear(struct permits *permits, const struct permit_list *list)
     for (size_t i = 0, count = collect_listed(group, listed); i < count; i++)
         for (size_t k = 0; k < list->count && !listed[i]->is_held; k++)
             if (list->items[k].id == listed[i]->id && list->serial >= listed[i]->first_serial)
-                hear_item(permits, listed[i], &list->items[k]);
+                apply_item(permits, listed[i], &list->items[k]);
     group->awaited = list->awaited;
-    group->unheard_ms = 0;
-    if (list->serial == group->serial && group->tell_ms)
-        group->tell_ms = self->now_ms + PERMITS_REPEAT_MS;
+    group->silent_ms = 0;
+    if (list->serial == group->serial && group->send_ms)
+        group->send_ms = self->now_ms + PERMITS_REPEAT_MS;
 }

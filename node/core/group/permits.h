@@ -1,15 +1,15 @@
-// permits.h - what this node holds and wants of groups.
+// permits.h - the concurrency-group permits that this node holds or has requested.
 //
-//             its entry is made                 granted                 the entry is gone
+//             queue entry created               granted                 queue entry removed
 //   (none) ---------------------> wanted -----------------> held -----------------------------> (none)
 //
-// A permit is the gate of an entry in the run queue (queue/queue.h), from an attempt that is due to the end
-// of its run. So it goes by whatever way the entry does, and to all other rooms one that waits for its group
-// waits for its turn. A run that is adopted holds one without asking.
+// A permit is the gate of a run queue entry (queue/queue.h) and lives as long as that entry: from when the
+// attempt is due until its run ends. Other modules see a run that waits for a permit as simply queued. An
+// adopted run holds a permit without requesting one.
 //
-// The owner of the group hears whole lists: those that are held, then the first of those that wait. A grant
-// counts only if the owner had a list in which the permit stood, and it has stood in every list since; and
-// only if no question was answered since, for who asked believes the answer.
+// The group's owner is always sent the full list: held permits, then the first waiting ones. A grant is valid
+// only if the permit was in the list that the owner saw and in every list since, and no query has been
+// answered since, because the querying node relies on that answer.
 #ifndef NODE_CORE_GROUP_PERMITS_H
 #define NODE_CORE_GROUP_PERMITS_H
 
@@ -19,21 +19,21 @@
 struct job;
 
 enum {
-    PERMITS_AGAIN_MS = 1000,  // a list that the owner has not confirmed is repeated, if something waits
-    PERMITS_REPEAT_MS = 5000, // and any other: the owner may have lost its book
-    PERMITS_UNHEARD_MS = 3000,
+    PERMITS_RETRY_MS = 1000,  // resend interval for an unconfirmed list with waiting requests
+    PERMITS_REPEAT_MS = 5000, // resend interval otherwise, in case the owner lost its permit table
+    PERMITS_SILENT_MS = 3000,
 };
 
 struct permit {
-    struct tree_node by_turn; // first
+    struct tree_node by_rank; // must be first
     struct queue_gate gate;
     struct permits_group *group;
     uint64_t id, scope;
     int64_t due_ms;
-    uint64_t first_serial, last_serial; // of the lists in which it stood without a break; 0: none
-    uint64_t waited_ms;                 // until it was granted
-    char *behind;                       // owned; the last job that it heard to be holding; NULL: none
-    uint16_t limit, held_count;         // and how many did
+    uint64_t first_serial, last_serial; // range of consecutive lists that included this permit, or 0 if none
+    uint64_t waited_ms;                 // time spent waiting for the grant
+    char *holder;                       // owned; name of the job last reported as a holder, or NULL
+    uint16_t limit, held_count;         // the group's limit; the number of holders last reported
     uint8_t priority;
     bool is_held;
     char job[];
@@ -43,32 +43,32 @@ struct permits_group {
     char name[NAME_JOB_ROOM]; // "namespace/name"
     struct tree permits;      // owned
     size_t waiting_count;
-    uint64_t serial;        // of the last list
-    uint64_t tell_ms;       // when the next is due
-    uint64_t unheard_ms;    // since when something waits without a word from the owner; 0: nothing does
-    struct node_id owner;   // to whom the last went
-    struct node_id awaited; // whose answer all wait for; zero: nobody's
+    uint64_t serial;        // serial number of the last list sent
+    uint64_t send_ms;       // time at which the next list is due
+    uint64_t silent_ms;     // start of the current wait for a reply from the owner, or 0 if not waiting
+    struct node_id owner;   // recipient of the last list
+    struct node_id awaited; // node whose missing reply blocks the group, or zero if none
 };
 
 struct permits {
     struct jobs *jobs;
-    struct permits_group **groups; // owned, by name
+    struct permits_group **groups; // owned, sorted by name
     size_t count, capacity;
-    uint64_t serial;  // the last given, to a permit or a list
-    uint64_t tell_ms; // no list is due before
+    uint64_t serial;  // last serial number assigned to a permit or a list
+    uint64_t send_ms; // earliest time at which any group's list is due
 };
 
 void permits_deinit(struct permits *permits);
-// Does nothing where the job is in no group.
+// Requests a permit for a queue entry. Does nothing if the job is not in a group.
 void permits_add(struct permits *permits, const struct job *job, struct queue_entry *entry, int64_t due_ms);
-const struct permit *permits_of(const struct queue_entry *entry);            // NULL: it needs none
-const char *permits_group_name(const struct permit *permit);                 // as its job says it
-bool permits_is_unheard(const struct permits_group *group, uint64_t now_ms); // for PERMITS_UNHEARD_MS
-void permits_sweep(struct permits *permits); // lets go of those whose entries are gone
+const struct permit *permits_of(const struct queue_entry *entry); // NULL if the entry needs no permit
+const char *permits_group_name(const struct permit *permit);      // without the namespace
+bool permits_is_unanswered(const struct permits_group *group, uint64_t now_ms); // true if the owner is silent
+void permits_sweep(struct permits *permits); // releases the permits whose queue entries were removed
 
-// A new list, in answer to a question or (0) to none. A group of which nothing is left is gone after it. For
-// permit_list_deinit.
+// Builds the group's next list, as the reply to `question` or unsolicited if that is 0. Removes the group if
+// it has no permits left. Free the list with permit_list_deinit().
 struct permit_list permits_list(struct permits *permits, const char *group, uint64_t question);
-void permits_hear(struct permits *permits, const struct permit_list *list); // from the owner
+void permits_receive(struct permits *permits, const struct permit_list *list); // applies the owner's reply
 
 #endif

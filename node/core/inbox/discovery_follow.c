@@ -13,25 +13,27 @@
 
 #include <string.h>
 
-// Who is well known where it is only looks for others; and an echo of an old beacon is worth nothing.
-static bool is_needed(const struct core *core, const struct beacon *beacon, const struct address *from)
+// Returns true if the beacon needs a reply. A live member at its known address needs none unless it is
+// isolated.
+static bool needs_reply(const struct core *core, const struct beacon *beacon, const struct address *from)
 {
     struct address address;
-    return beacon->is_lonely || !fleet_is_counted(&core->fleet, &beacon->sender) ||
+    return beacon->is_isolated || !fleet_is_counted(&core->fleet, &beacon->sender) ||
            !fleet_address(&core->fleet, &beacon->sender, &address) || !address_equal(&address, from);
 }
 
-// It came when this disk had been saved already. A beacon of ours shows it where to say who it is.
+// Sends a rate-limited beacon to a node missing from the directory, so that the node connects and introduces
+// itself. It may have joined after this disk's last update.
 static void call_back(struct core *core, const struct address *from)
 {
     struct discovery *discovery = &core->net.discovery;
     if (discovery->called_back_ms && core->self.now_ms - discovery->called_back_ms < DISCOVERY_CALL_BACK_MS)
         return;
     discovery->called_back_ms = core->self.now_ms;
-    discovery_call(&core->net, from);
+    discovery_beacon(&core->net, from);
 }
 
-void discovery_heard(struct core *core, const struct address *from, struct bytes packet)
+void discovery_on_beacon(struct core *core, const struct address *from, struct bytes packet)
 {
     struct discovery *discovery = &core->net.discovery;
     struct beacon beacon;
@@ -44,44 +46,44 @@ void discovery_heard(struct core *core, const struct address *from, struct bytes
         discovery->answered_count = 0;
     }
     bool is_own = node_id_equal(&beacon.sender, &core->self.id);
-    if ((!is_own && !is_needed(core, &beacon, from)) ||
+    if ((!is_own && !needs_reply(core, &beacon, from)) ||
         discovery->answered_count == DISCOVERY_ANSWER_COUNT_MAX)
         return;
     discovery->answered_count++;
     if (is_own && address_is_among(from, core->self.addresses, core->self.address_count))
         return;
     if (is_own)
-        twin_called(core, from);
+        twin_on_beacon(core, from);
     else if (!directory_find(&core->self.directory, &beacon.sender))
         call_back(core, from);
     else
-        peers_ask(&core->net, &beacon.sender, from);
+        peers_request_session(&core->net, &beacon.sender, from);
 }
 
-static void say_where(struct core *core)
+static void log_addresses(struct core *core)
 {
     char text[LIMIT_ADDRESS_COUNT_MAX * (ADDRESS_TEXT_ROOM + 2)] = "", one[ADDRESS_TEXT_ROOM];
     for (size_t i = 0; i < core->self.address_count; i++) {
         address_print(&core->self.addresses[i], one);
         strcat(strcat(text, i ? ", " : ""), one);
     }
-    outbox_notice(&core->self.outbox, EFFECT_INFO, "others reach this node at %s from now on", text);
+    outbox_notice(&core->self.outbox, EFFECT_INFO, "this node is now reachable at %s", text);
     story_add(&core->self, NULL, NULL, REASON_LOG_ADDRESS_CHANGED, text);
 }
 
 void discovery_moved(struct core *core, const struct address *addresses, size_t count)
 {
     struct self *self = &core->self;
-    bool has_left = false;
+    bool has_lost_address = false;
     for (size_t i = 0; i < self->address_count; i++)
-        has_left |= !address_is_among(&self->addresses[i], addresses, count);
+        has_lost_address |= !address_is_among(&self->addresses[i], addresses, count);
     self->address_count = MIN_OF(count, (size_t)LIMIT_ADDRESS_COUNT_MAX);
     memcpy(self->addresses, addresses, self->address_count * sizeof *addresses);
-    say_where(core);
+    log_addresses(core);
     if (!core->self.is_loaded)
         return;
-    if (has_left)
+    if (has_lost_address)
         links_drop_all(core);
     gossip_moved(core->fleet.gossip);
-    discovery_call_soon(&core->net);
+    discovery_reset(&core->net);
 }

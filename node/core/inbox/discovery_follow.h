@@ -1,4 +1,4 @@
-// discovery_follow.h - what follows when a node has moved, this one or another (transport/discovery.h).
+// discovery_follow.h - reacts to address changes of this node or a peer (transport/discovery.h).
 #ifndef NODE_CORE_INBOX_DISCOVERY_FOLLOW_H
 #define NODE_CORE_INBOX_DISCOVERY_FOLLOW_H
 
@@ -7,12 +7,12 @@
 struct address;
 struct core;
 
-// A packet that begins like a beacon: somebody looks for others. What cannot be opened is dropped. Its sender
-// is asked back, which proves who it is and tells it where this node is. A stranger gets a beacon in return,
-// and one of our own key is a copy of this node, or an echo (twin.h).
-void discovery_heard(struct core *core, const struct address *from, struct bytes packet);
-// This node is reached elsewhere from now on. Links that began at the old addresses are given up, and the
-// others are told where it is now.
+// Handles a discovery beacon; drops it if it cannot be decrypted. A known sender gets a session request,
+// which authenticates it and gives it this node's address. An unknown sender gets a beacon in return. A
+// beacon with this node's own key comes from a clone or is an echo (twin.h).
+void discovery_on_beacon(struct core *core, const struct address *from, struct bytes packet);
+// Handles a change of this node's addresses: closes all links if an old address is gone, and announces the
+// new addresses.
 void discovery_moved(struct core *core, const struct address *addresses, size_t count);
 
 #endif

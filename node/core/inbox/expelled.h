@@ -1,10 +1,10 @@
-// expelled.h - what follows here when a node belongs to the fleet no more.
+// expelled.h - applies the expulsion of a node from the fleet.
 //
-// An operator expelled it, or the root revoked its key; the directory knows (crdt/directory.h). Then nobody
-// talks to it, its name is free, and what it could hold back or claim for itself counts no more: a job that
-// was promised to it is promised to nobody. Results of runs stay, as history, unless the operator purges
-// them. It is told why once more when it calls; from then on it starts nothing, says nothing, and `status`
-// there says what to do.
+// The directory (crdt/directory.h) records that an operator expelled a node or that the root revoked its key.
+// Peers then stop talking to the node, its name becomes free, and its claims and the ownership promises made
+// to it are void. Its run results remain as history unless the operator purges them. If the node connects, it
+// is sent proof of its expulsion; from then on it starts no runs, sends nothing, and its `status` explains
+// what to do.
 #ifndef NODE_CORE_INBOX_EXPELLED_H
 #define NODE_CORE_INBOX_EXPELLED_H
 
@@ -12,9 +12,9 @@ struct core;
 struct link;
 struct node_id;
 
-// The directory changed.
+// Applies any new expulsions. Called when the directory has changed.
 void expelled_follow(struct core *core);
-// Such a node has called: the records that prove what it is go out over the link, nothing else does.
+// Sends an expelled node that has connected the proof of its expulsion, then closes the link.
 void expelled_answer(struct core *core, struct link *link, const struct node_id *id);
 
 #endif

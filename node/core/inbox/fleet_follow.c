@@ -47,16 +47,16 @@ void fleet_deinit(struct fleet *fleet)
     *fleet = (struct fleet){0};
 }
 
-static void tell_gossip(struct core *core)
+static void update_digests(struct core *core)
 {
     struct fleet *fleet = &core->fleet;
     if (fleet->table_generation == core->self.table.generation &&
-        fleet->told_directory_generation == core->self.directory.generation &&
-        fleet->told_event_generation == core->self.events.generation)
+        fleet->directory_generation == core->self.directory.generation &&
+        fleet->event_generation == core->self.events.generation)
         return;
     fleet->table_generation = core->self.table.generation;
-    fleet->told_directory_generation = core->self.directory.generation;
-    fleet->told_event_generation = core->self.events.generation;
+    fleet->directory_generation = core->self.directory.generation;
+    fleet->event_generation = core->self.events.generation;
     const struct hash parts[] = {table_fingerprint(&core->self.table),
                                  directory_fingerprint(&core->self.directory),
                                  event_set_fingerprint(&core->self.events)};
@@ -71,9 +71,10 @@ static void tell_gossip(struct core *core)
 void fleet_advance(struct core *core, uint64_t gap_ms)
 {
     struct fleet *fleet = &core->fleet;
-    // Who is out says nothing, and when it is back it was away.
+    // An expelled node or passive clone does not gossip. If it becomes active again, it behaves as if it had
+    // been offline.
     if (fleet->gossip && !fleet_is_out(&core->fleet))
-        gossip_advance(fleet->gossip, core->self.now_ms, core->self.clock.shown_ms, gap_ms);
+        gossip_advance(fleet->gossip, core->self.now_ms, core->self.clock.system_ms, gap_ms);
     peers_advance(&core->net);
     if (gap_ms > GOSSIP_GAP_MS)
         fleet->returned_ms = core->self.now_ms;
@@ -86,7 +87,7 @@ static void sign_alive(struct core *core, uint64_t incarnation)
     member_alive_encode(&alive, &body);
     const struct gossip_record record = fleet_sign(&core->fleet, ENVELOPE_ALIVE, &body, &envelope);
     (void)gossip_add_alive(core->fleet.gossip, &record, &alive);
-    twin_spoke(core, record.envelope);
+    twin_on_signed(core, record.envelope);
     buffer_deinit(&envelope);
 }
 
@@ -99,9 +100,9 @@ static void sign_suspicion(struct core *core, const struct member_suspicion *sus
     buffer_deinit(&envelope);
 }
 
-static void follow_directory(struct core *core)
+static void apply_directory(struct core *core)
 {
-    if (!peers_follow(&core->net))
+    if (!peers_update(&core->net))
         return;
     core->fleet.has_changed = true;
     gossip_set_admitted(core->fleet.gossip, core->net.peers.count + 1);
@@ -112,7 +113,7 @@ void fleet_loaded(struct core *core)
 {
     struct fleet *fleet = &core->fleet;
     struct gossip_options options = {
-        .self = core->self.id, .now_ms = core->self.now_ms, .wall_ms = core->self.clock.shown_ms};
+        .self = core->self.id, .now_ms = core->self.now_ms, .wall_ms = core->self.clock.system_ms};
     random_fill(&core->self.random, options.seed, sizeof options.seed);
     fleet->gossip = gossip_new(&options);
     for (size_t i = 0; i < fleet->seed_count; i++)
@@ -122,19 +123,19 @@ void fleet_loaded(struct core *core)
         buffer_deinit(&fleet->stored[i]);
     }
     fleet->stored_count = 0;
-    follow_directory(core);
-    tell_gossip(core);
+    apply_directory(core);
+    update_digests(core);
     discovery_start(&core->net);
 }
 
 static void deliver(struct core *core, const struct gossip_output *output)
 {
     CLEANUP(buffer_deinit)
-    struct buffer data = {0}; // taking it makes gossip do things, which ends the life of output->data
+    struct buffer data = {0}; // copied, because processing calls into gossip and invalidates output->data
     buffer_add(&data, output->data.data, output->data.size);
     if (output->class < RUMOR_NEWS) {
         struct gossip_record record = {.from = output->node, .vouched_ms = output->vouched_ms};
-        if (!fleet_take_record(&core->fleet, buffer_view(&data), &record))
+        if (!fleet_add_record(&core->fleet, buffer_view(&data), &record))
             sync_wait(&core->net, &output->node, buffer_view(&data));
     } else if (output->class == FLEET_CLASS_RECORD) {
         intake_peer_record(&core->intake, &output->node, buffer_view(&data));
@@ -143,55 +144,57 @@ static void deliver(struct core *core, const struct gossip_output *output)
     }
 }
 
-// A member's own word is kept, so that after a start its addresses are known, or that it left: once per boot
-// of it, when its address changes, and when it leaves.
-static void keep_member(struct core *core, struct peers_peer *peer, const struct members_node *member)
+// Persists a member's record so that its addresses, or its departure, are known after a restart. Writes once
+// per boot of the member, on an address change, and when it leaves.
+static void persist_member(struct core *core, struct peers_peer *peer, const struct members_node *member)
 {
     bool has_left = member->state == MEMBERS_LEFT;
     struct address first = member->address_count ? member->addresses[0] : (struct address){0};
     if (!member->record.size || (!member->address_count && !has_left) ||
-        (peer->kept_generation == member->generation && peer->kept_left == has_left &&
-         address_equal(&peer->kept_address, &first)))
+        (peer->stored_generation == member->generation && peer->stored_left == has_left &&
+         address_equal(&peer->stored_address, &first)))
         return;
-    bool is_must = has_left || !peer->kept_generation; // who is forgotten on a full disk nobody waits for
-    peer->kept_generation = member->generation;
-    peer->kept_address = first;
-    peer->kept_left = has_left;
+    // Must survive a full disk, or the member would be forgotten
+    bool is_must = has_left || !peer->stored_generation;
+    peer->stored_generation = member->generation;
+    peer->stored_address = first;
+    peer->stored_left = has_left;
     fleet_write_member(&core->fleet, &member->id, is_must ? EFFECT_WRITE_MUST : EFFECT_WRITE_MAY,
                        buffer_view(&member->record));
 }
 
-// A node that came back may hold newer promises: whoever owns anything takes it anew (rule 6).
-static void changed(struct core *core, const struct node_id *id)
+// Handles a change in a member's state. A node that returns may hold newer promises, so all owned jobs are
+// taken over again (rule 6).
+static void member_changed(struct core *core, const struct node_id *id)
 {
     const struct members_node *member = gossip_find(core->fleet.gossip, id);
     struct peers_peer *peer = peers_find(&core->net.peers, id);
     bool is_counted = member && members_is_counted(member);
     core->fleet.has_changed = true;
-    comings_follow(&core->causes, id);
+    comings_on_change(&core->causes, id);
     if (peer && member)
-        keep_member(core, peer, member);
+        persist_member(core, peer, member);
     if (peer && member && peer->seen_moves != member->moves) {
         peer->seen_moves = member->moves;
-        links_drop(core, id); // a stream to where it was stays silent for long
+        links_drop(core, id); // a link to the old address would take long to time out
     }
-    if (peer && peer->was_keeping != fleet_keeps(&core->fleet, id)) {
-        peer->was_keeping = !peer->was_keeping;
+    if (peer && peer->could_store != fleet_can_store(&core->fleet, id)) {
+        peer->could_store = !peer->could_store;
         anti_entropy_changed(&core->ledger, id);
     }
-    bool is_another = peer && is_counted && peer->seen_generation != member->generation;
-    if (is_another) { // process: it may have answered within the step in which we heard of it
+    bool has_restarted = peer && is_counted && peer->seen_generation != member->generation;
+    if (has_restarted) { // a restart counts even if the member was never seen dead
         peer->seen_generation = member->generation;
         anti_entropy_changed(&core->ledger, id);
     }
-    if (!peer || (is_counted == peer->was_counted && !is_another))
+    if (!peer || (is_counted == peer->was_counted && !has_restarted))
         return;
     peer->was_counted = is_counted;
     if (core->self.storage == EVENT_STORAGE_FULL)
-        fleet_renew(&core->fleet); // whether it takes work depends on who else is here
+        fleet_renew(&core->fleet); // with a full disk, eligibility for work depends on which peers are online
     anti_entropy_changed(&core->ledger, id);
     if (is_counted) {
-        takeover_again(&core->takeovers);
+        takeover_repeat_all(&core->takeovers);
         return;
     }
     links_drop(core, id);
@@ -210,7 +213,7 @@ static void perform(struct core *core, const struct gossip_output *output)
             peers_send(&core->net, &output->node, &output->address, output->data);
         return;
     case GOSSIP_CONTACT:
-        discovery_call(&core->net, &output->address);
+        discovery_beacon(&core->net, &output->address);
         return;
     case GOSSIP_SIGN_ALIVE:
         sign_alive(core, output->incarnation);
@@ -222,13 +225,13 @@ static void perform(struct core *core, const struct gossip_output *output)
         deliver(core, output);
         return;
     case GOSSIP_CHANGED:
-        changed(core, &output->node);
+        member_changed(core, &output->node);
         return;
     case GOSSIP_DIFFERS:
         sync_repair(&core->net, &output->node, output->what);
         return;
-    case GOSSIP_TWIN:
-        twin_heard(core, output->data);
+    case GOSSIP_CLONE:
+        twin_on_record(core, output->data);
         return;
     case GOSSIP_SETTLED:
         core->fleet.is_dirty = true;
@@ -241,21 +244,21 @@ void fleet_pump(struct core *core)
     struct gossip_output output;
     if (!core->self.is_loaded)
         return;
-    follow_directory(core);
-    tell_gossip(core);
+    apply_directory(core);
+    update_digests(core);
     while (!fleet_is_out(&core->fleet) && gossip_next_output(core->fleet.gossip, &output))
         perform(core, &output);
-    follow_directory(core);
+    apply_directory(core);
     if (core->self.now_ms >= core->fleet.recheck_ms)
         core->fleet.is_dirty = true;
-    if (core->fleet.has_changed && core->self.now_ms >= core->jobs.owners.again_ms) {
+    if (core->fleet.has_changed && core->self.now_ms >= core->jobs.owners.next_ms) {
         core->fleet.is_dirty |= owner_has_changed(&core->takeovers);
         core->fleet.has_changed = false;
     }
     if (core->fleet.is_dirty && core->self.is_ready) {
         core->fleet.is_dirty = false;
         owner_all(&core->takeovers);
-        anti_entropy_look_again(&core->ledger);
+        anti_entropy_recheck(&core->ledger);
     }
     owner_work(&core->takeovers);
 }
@@ -267,7 +270,7 @@ uint64_t fleet_deadline_ms(const struct core *core)
     if (owner_has_work(&core->jobs))
         return core->self.now_ms;
     uint64_t gossip_ms = fleet_is_out(&core->fleet) ? UINT64_MAX : gossip_deadline_ms(core->fleet.gossip);
-    uint64_t look_ms = core->fleet.has_changed ? core->jobs.owners.again_ms : UINT64_MAX;
+    uint64_t look_ms = core->fleet.has_changed ? core->jobs.owners.next_ms : UINT64_MAX;
     gossip_ms = MIN_OF(gossip_ms, peers_deadline_ms(&core->net));
     return MIN_OF(gossip_ms, MIN_OF(core->fleet.recheck_ms, look_ms));
 }

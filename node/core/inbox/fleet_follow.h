@@ -1,8 +1,9 @@
-// fleet_follow.h - what gossip wants, and what follows from a change of membership.
+// fleet_follow.h - drives the gossip module and reacts to membership changes.
 //
-// Gossip is pumped before and after everything else of a step. Who came back may hold newer promises, so jobs
-// are taken anew; who came, went or began anew is compared with (replication/anti_entropy.h); and where
-// ownership may have changed, it is worked out again (ownership/owner_follow.h).
+// Gossip output is processed at the start and end of every step. When a node returns, owned jobs are taken
+// over again, since that node may hold newer promises. When a node joins, leaves or restarts, anti-entropy
+// runs with it (replication/anti_entropy.h). Ownership is recomputed whenever it may have changed
+// (ownership/owner_follow.h).
 #ifndef NODE_CORE_INBOX_FLEET_FOLLOW_H
 #define NODE_CORE_INBOX_FLEET_FOLLOW_H
 
@@ -13,10 +14,10 @@ struct event_boot;
 struct fleet;
 
 void fleet_boot(struct core *core, const struct event_boot *boot);
-void fleet_loaded(struct core *core); // the disk is read: gossip begins
+void fleet_loaded(struct core *core); // starts gossip once the database is loaded
 void fleet_deinit(struct fleet *fleet);
-void fleet_advance(struct core *core, uint64_t gap_ms); // the time of the event that follows
-void fleet_pump(struct core *core);                     // performs what gossip wants; after every event
-uint64_t fleet_deadline_ms(const struct core *core);    // monotonic; UINT64_MAX: never
+void fleet_advance(struct core *core, uint64_t gap_ms); // advances the clocks; called before each event
+void fleet_pump(struct core *core);                     // processes gossip output; called after every event
+uint64_t fleet_deadline_ms(const struct core *core);    // monotonic time of the next timer, or UINT64_MAX
 
 #endif

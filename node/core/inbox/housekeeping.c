@@ -27,7 +27,7 @@ enum {
     INTERVAL_MS = 1000,
     STEP_JOB_COUNT = 1024,         // jobs processed in one step; this takes about 1 ms
     SETTLED_KEEP_MS = 600 * 1000,  // settled occurrences stay in memory this long
-    SETTLED_KEEP_COUNT = 64,       // and the newest of each job stay regardless of age
+    SETTLED_KEEP_COUNT = 64,       // number of newest occurrences per job that stay regardless of age
     CURSOR_WRITE_MS = 1800 * 1000, // a cursor is written to disk once it has moved this far
 };
 
@@ -44,63 +44,63 @@ static void write_cursors(struct core *core, struct job *job)
     }
 }
 
-static void keep_job(struct core *core, struct job *job)
+static void maintain_job(struct core *core, struct job *job)
 {
-    takeover_keep_job(&core->takeovers, job);
-    bulletin_keep_job(&core->schedule, job);
-    triggers_look(&core->schedule, job);
-    known_forget(&job->known, core->self.wall_ms - SETTLED_KEEP_MS, SETTLED_KEEP_COUNT);
-    core->house.known_count += job->known.count;
+    takeover_tick_job(&core->takeovers, job);
+    bulletin_tick_job(&core->schedule, job);
+    triggers_scan(&core->schedule, job);
+    known_evict(&job->attempts, core->self.wall_ms - SETTLED_KEEP_MS, SETTLED_KEEP_COUNT);
+    core->round.known_count += job->attempts.count;
     write_cursors(core, job);
     stall_tick(&core->schedule, job);
     schedule_expire(&core->schedule, job);
     whole_advance(&core->schedule, job);
-    schedule_show(&core->schedule, job);
+    schedule_send_definition(&core->schedule, job);
     barred_tick(&core->schedule, job);
     jobs_tick(&core->intake, job);
     struct table_job *row = job->spec.is_paused ? jobs_row(&core->jobs, job->name) : NULL;
     if (row && !table_job_is_paused(row, core->self.wall_ms))
-        jobs_follow(&core->intake, row);
+        jobs_update(&core->intake, row);
 }
 
 // Processes the next batch of this round's jobs. Thousands of jobs in one step would delay all other events.
-static void keep_jobs(struct core *core)
+static void maintain_jobs(struct core *core)
 {
-    size_t left = MIN_OF(core->house.left_count, core->jobs.count);
+    size_t left = MIN_OF(core->round.left_count, core->jobs.count);
     size_t end = left > STEP_JOB_COUNT ? left - STEP_JOB_COUNT : 0;
     while (left > end)
-        keep_job(core, core->jobs.items[--left]);
-    core->house.left_count = left;
+        maintain_job(core, core->jobs.items[--left]);
+    core->round.left_count = left;
     bulletin_send(&core->schedule);
     if (!left)
-        core->jobs.known_count = core->house.known_count;
+        core->jobs.known_count = core->round.known_count;
 }
 
 static void prune(struct core *core)
 {
-    table_prune(&core->self.table, clock_old_ms(&core->self));
-    intake_follow(&core->intake);
+    table_prune(&core->self.table, clock_aging_ms(&core->self));
+    intake_apply_changes(&core->intake);
 }
 
-static void keep_house(struct core *core)
+static void start_round(struct core *core)
 {
     core->housekeeping_ms = core->self.now_ms + INTERVAL_MS;
     takeover_tick(&core->takeovers);
     links_tick(&core->net);
     replication_tick(&core->ledger);
     anti_entropy_tick(&core->ledger);
-    emissions_keep_house(&core->causes);
-    comings_keep_house(&core->causes);
-    triggers_keep_house(&core->schedule);
-    bulletin_keep_house(&core->schedule);
+    emissions_tick(&core->causes);
+    comings_tick(&core->causes);
+    triggers_finish_boot(&core->schedule);
+    bulletin_tick(&core->schedule);
     provisional_tick(&core->ledger);
     twin_tick(core);
     past_tick(&core->intake);
     orders_tick(&core->schedule);
-    dispatch_keep_house(&core->schedule);
+    dispatch_tick(&core->schedule);
     handover_offer(&core->schedule);
-    core->house = (struct core_house){.left_count = core->jobs.count};
-    keep_jobs(core);
+    core->round = (struct core_round){.left_count = core->jobs.count};
+    maintain_jobs(core);
     if (core->self.now_ms / INTERVAL_MS % 60 == 0) {
         retention_tick(&core->ledger);
         prune(core);
@@ -110,9 +110,9 @@ static void keep_house(struct core *core)
 void housekeeping_tick(struct core *core)
 {
     if (core->self.now_ms >= core->housekeeping_ms)
-        keep_house(core);
-    else if (core->house.left_count && !core->self.effort.is_brief)
-        keep_jobs(core);
+        start_round(core);
+    else if (core->round.left_count && !core->self.effort.is_brief)
+        maintain_jobs(core);
     else if (core->self.table.pruning && !core->self.effort.is_brief)
         prune(core);
 }

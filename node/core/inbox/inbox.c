@@ -29,20 +29,21 @@
 
 // --- datagrams ---
 
-// Somebody has opened what this node sealed, so its keys are known.
-static void met(struct core *core, const struct node_id *node)
+// Records that a peer has decrypted a message from this node, which proves that the fleet knows this node's
+// keys.
+static void note_contact(struct core *core, const struct node_id *node)
 {
     if (!core->net.peers.is_known)
-        sync_met_first(&core->net, node);
+        sync_on_first_peer(&core->net, node);
     core->net.peers.is_known = true;
 }
 
-// A packet of membership that came over a stream.
-static void probed(struct core *core, const struct node_id *from, struct bytes packet)
+// Handles a gossip packet that arrived over a link instead of by datagram.
+static void handle_probe(struct core *core, const struct node_id *from, struct bytes packet)
 {
     if (!core->fleet.gossip || packet.size > LIMIT_DATAGRAM_SIZE_MAX)
         return;
-    met(core, from);
+    note_contact(core, from);
     gossip_receive_stream(core->fleet.gossip, from, packet);
 }
 
@@ -55,7 +56,7 @@ void inbox_datagram(struct core *core, const struct address *from, struct bytes 
         return;
     core->self.meter.received_bytes[METER_MEMBERSHIP] += packet.size;
     if (packet.size && packet.data[0] == BEACON_KIND) {
-        discovery_heard(core, from, packet);
+        discovery_on_beacon(core, from, packet);
         return;
     }
     random_fill(&core->self.random, &nonce, sizeof nonce);
@@ -70,11 +71,11 @@ void inbox_datagram(struct core *core, const struct address *from, struct bytes 
         else
             gossip_receive(core->fleet.gossip, &peer->datagram.id, from, buffer_view(&out));
         peers_flush_waiting(&core->net, peer, from);
-        met(core, &peer->datagram.id);
+        note_contact(core, &peer->datagram.id);
     }
 }
 
-// --- bytes by way of a third (transport/links.h) ---
+// --- links relayed through a third node (transport/links.h) ---
 
 static struct link *find_detour(const struct core *core, const struct node_id *via,
                                 const struct message_detour *detour)
@@ -101,16 +102,16 @@ static void detour_arrived(struct core *core, const struct node_id *via, const s
         inbox_bytes(core, link->id, detour->bytes);
 }
 
-// They are for a link of this node, or are passed on, one step far, to a member that counts here. False:
-// malformed, or of somebody who would go by way of itself.
-static bool detour_heard(struct core *core, const struct node_id *from, struct bytes body)
+// Delivers relayed bytes to a local link, or forwards them one hop to a live member. Returns false if the
+// message is malformed or the relay is itself an endpoint.
+static bool handle_detour(struct core *core, const struct node_id *from, struct bytes body)
 {
     struct message_detour detour;
     if (message_detour_decode(body, &detour))
         return false;
     if (node_id_equal(&detour.to, &core->self.id)) {
         if (node_id_equal(&detour.from, from) || node_id_equal(&detour.from, &core->self.id))
-            return false; // who is here already needs no way round
+            return false; // an endpoint cannot be its own relay
         detour_arrived(core, from, &detour);
     } else if (node_id_equal(&detour.from, from) && fleet_is_counted(&core->fleet, &detour.to)) {
         (void)links_send_direct(&core->net, &detour.to, MESSAGE_DETOUR, body);
@@ -120,12 +121,13 @@ static bool detour_heard(struct core *core, const struct node_id *from, struct b
 
 // --- messages ---
 
-// What a copy of this node may have that the fleet has not (twin.h).
+// Returns true for the message types used to sync data between this node and its clone (twin.h).
 static bool is_for_twin(uint8_t type)
 {
-    static const uint8_t types[] = {MESSAGE_KEEP, MESSAGE_RECORDS,     MESSAGE_RECONCILE,   MESSAGE_AUTHORITY,
-                                    MESSAGE_WANT, MESSAGE_COMPARE,     MESSAGE_COMPARED,    MESSAGE_OFFER,
-                                    MESSAGE_LACK, MESSAGE_UNSUPPORTED, MESSAGE_MEMBERS_WANT};
+    static const uint8_t types[] = {MESSAGE_STORE,       MESSAGE_RECORDS,     MESSAGE_RECONCILE,
+                                    MESSAGE_AUTHORITY,   MESSAGE_WANT,        MESSAGE_COMPARE,
+                                    MESSAGE_COMPARED,    MESSAGE_OFFER,       MESSAGE_MISSING,
+                                    MESSAGE_UNSUPPORTED, MESSAGE_MEMBERS_WANT};
     return memchr(types, type, sizeof types) != NULL;
 }
 
@@ -138,59 +140,59 @@ static bool reply_unsupported(struct core *core, const struct node_id *to, uint8
     return true;
 }
 
-// False: the message is malformed, the link is not worth keeping.
-static bool hand_on(struct core *core, const struct node_id *from, uint8_t type, struct bytes body)
+// Passes a message to its handler. Returns false if it is malformed, in which case the link is closed.
+static bool route_message(struct core *core, const struct node_id *from, uint8_t type, struct bytes body)
 {
     if (!message_is_known(type))
         return reply_unsupported(core, from, type, body);
     if (node_id_equal(from, &core->self.id) && !is_for_twin(type))
-        return type == MESSAGE_KEPT || (type == MESSAGE_TWIN && twin_received(core, body));
+        return type == MESSAGE_STORED || (type == MESSAGE_TWIN && twin_received(core, body));
     switch ((enum message_type)type) {
     case MESSAGE_RECORDS:
         return intake_peer_list(&core->intake, from, body);
     case MESSAGE_WANT:
-        return sync_wanted(&core->net, from, body);
+        return sync_on_want(&core->net, from, body);
     case MESSAGE_AUTHORITY:
-        return sync_authority_asked(&core->net, from, body);
+        return sync_on_authority(&core->net, from, body);
     case MESSAGE_RECONCILE:
         return sync_reconcile(&core->net, from, body);
-    case MESSAGE_KEEP:
+    case MESSAGE_STORE:
         return ledger_receive(&core->intake, from, body);
-    case MESSAGE_KEPT:
+    case MESSAGE_STORED:
         return replication_acknowledged(&core->ledger, from, body);
     case MESSAGE_OFFER:
-        return anti_entropy_offered(&core->ledger, from, body);
-    case MESSAGE_LACK:
-        return anti_entropy_lacked(&core->ledger, from, body);
-    case MESSAGE_TAKE:
-        return takeover_asked(&core->takeovers, from, body);
-    case MESSAGE_TAKEN:
-        return takeover_answered(&core->takeovers, from, body);
+        return anti_entropy_on_offer(&core->ledger, from, body);
+    case MESSAGE_MISSING:
+        return anti_entropy_on_lack(&core->ledger, from, body);
+    case MESSAGE_TAKEOVER:
+        return takeover_on_request(&core->takeovers, from, body);
+    case MESSAGE_TAKEOVER_REPLY:
+        return takeover_on_reply(&core->takeovers, from, body);
     case MESSAGE_UNSUPPORTED:
         return told_unsupported(&core->api, from, body);
     case MESSAGE_WATCH:
         return api_watch_subscribe(&core->api, from, body);
     case MESSAGE_WATCH_EVENTS:
         return api_watch_receive(&core->api, from, body);
-    case MESSAGE_TOLD:
+    case MESSAGE_REPLY:
         return told_received(&core->api, from, body);
     case MESSAGE_PROBE:
-        probed(core, from, body);
+        handle_probe(core, from, body);
         return true;
     case MESSAGE_PROVISIONAL:
         return ledger_receive_provisional(&core->intake, from, body);
     case MESSAGE_COMPARE:
-        return anti_entropy_asked(&core->ledger, from, body);
+        return anti_entropy_on_compare(&core->ledger, from, body);
     case MESSAGE_COMPARED:
-        return anti_entropy_compared(&core->ledger, from, body);
+        return anti_entropy_on_compared(&core->ledger, from, body);
     case MESSAGE_DETOUR:
-        return detour_heard(core, from, body);
+        return handle_detour(core, from, body);
     case MESSAGE_MEMBERS:
         return sync_members(&core->net, from, body);
     case MESSAGE_MEMBERS_WANT:
-        return sync_members_wanted(&core->net, from, body);
-    case MESSAGE_TELL:
-        return executor_hear(&core->takeovers, from, body);
+        return sync_on_members_want(&core->net, from, body);
+    case MESSAGE_DISPATCH:
+        return executor_receive(&core->takeovers, from, body);
     case MESSAGE_PERMITS:
     case MESSAGE_PERMITTED:
         return groups_received(&core->groups, from, (enum message_type)type, body);
@@ -202,10 +204,10 @@ static bool hand_on(struct core *core, const struct node_id *from, uint8_t type,
     }
 }
 
-// --- questions that wait ---
+// --- queued requests ---
 
 // Requests whose replies may be larger than the request. They wait while the peer is not reading.
-static bool is_question(uint8_t type)
+static bool is_request(uint8_t type)
 {
     return type == MESSAGE_WANT || type == MESSAGE_AUTHORITY || type == MESSAGE_RECONCILE ||
            type == MESSAGE_MEMBERS_WANT || message_is_query(type) || !message_is_known(type);
@@ -217,16 +219,16 @@ static bool has_to_wait(const struct core *core, const struct link *link, uint8_
            (message_is_query(type) && ask_is_busy(&core->intake, &link->node));
 }
 
-static void serve(struct core *core, struct link *link)
+static void serve_link(struct core *core, struct link *link)
 {
     size_t served = 0;
     struct reader reader = reader_of(buffer_view(&link->requests));
     while (reader.rest.size && !has_to_wait(core, link, reader.rest.data[0])) {
         uint8_t type = reader_u8(&reader);
         struct bytes body = reader_bytes(&reader, reader_u32(&reader));
-        if (!hand_on(core, &link->node, type, body)) {
+        if (!route_message(core, &link->node, type, body)) {
             core->self.rejected++;
-            links_give_up(&core->net, link);
+            links_close(&core->net, link);
             return;
         }
         served = link->requests.size - reader.rest.size;
@@ -240,7 +242,7 @@ void inbox_serve(struct core *core)
 {
     for (size_t i = core->net.links.count; i-- > 0;)
         if (i < core->net.links.count && core->net.links.items[i]->requests.size)
-            serve(core, core->net.links.items[i]);
+            serve_link(core, core->net.links.items[i]);
 }
 
 // --- links ---
@@ -257,7 +259,7 @@ void inbox_opened(struct core *core, uint64_t id, const struct address *peer, bo
     links_write(&core->net, link);
 }
 
-static void opened(struct core *core, struct link *link)
+static void finish_open(struct core *core, struct link *link)
 {
     link->is_open = true;
     struct reader reader = reader_of(buffer_view(&link->waiting));
@@ -272,9 +274,9 @@ static void opened(struct core *core, struct link *link)
         replication_connected(&core->ledger, &link->node);
 }
 
-// Message 3 says who calls, with the proofs for a node that never heard of it. Proofs come inviters first: of
-// a long chain of invitations the beginning, which is known everywhere, is left out.
-static struct buffer introduce(struct core *core, const struct link *link)
+// Builds the payload of handshake message 3: this node's id and the records that prove its membership,
+// inviters first. If the invitation chain is too long, its start is left out, as every node knows it.
+static struct buffer build_hello(struct core *core, const struct link *link)
 {
     CLEANUP(record_queue_deinit) struct record_queue proof = {0};
     struct bytes items[64];
@@ -297,31 +299,32 @@ static struct buffer introduce(struct core *core, const struct link *link)
     return payload;
 }
 
-// The node, if this is the datagram key its records name. Two nodes may name one key; who has it is asked
-// which of them it is, so the other gains nothing and takes nothing away.
+// Returns the node if `key` is its registered datagram key, otherwise NULL. The lookup is by id, so a node
+// that registers another node's key can neither impersonate nor displace it.
 static const struct directory_node *find_with_key(const struct core *core, const struct node_id *id,
                                                   const struct public_key *key)
 {
     const struct directory_node *node = directory_find(&core->self.directory, id);
-    bool is_it = node && node->has_keys && memcmp(&node->datagram_key, key, sizeof *key) == 0;
-    return is_it ? node : NULL;
+    bool has_key = node && node->has_keys && memcmp(&node->datagram_key, key, sizeof *key) == 0;
+    return has_key ? node : NULL;
 }
 
-// The other end answered: is it who we called?
-static bool answered(struct core *core, struct link *link, const struct public_key *remote)
+// Completes an outgoing handshake. Returns false if the responder is not the expected node.
+static bool confirm_outgoing(struct core *core, struct link *link, const struct public_key *remote)
 {
     const struct directory_node *node = find_with_key(core, &link->node, remote);
     if (!node || node->is_revoked)
         return false;
-    CLEANUP(buffer_deinit) struct buffer payload = introduce(core, link);
+    CLEANUP(buffer_deinit) struct buffer payload = build_hello(core, link);
     bool is_confirmed = stream_confirm(&link->stream, buffer_view(&payload)) == 0;
     if (is_confirmed)
-        opened(core, link);
+        finish_open(core, link);
     return is_confirmed;
 }
 
-// Somebody who called has proved its datagram key and says which node it is.
-static bool called(struct core *core, struct link *link, const struct stream_event *event)
+// Completes an incoming handshake by verifying the node id that the caller claims. Returns false to close the
+// link.
+static bool confirm_incoming(struct core *core, struct link *link, const struct stream_event *event)
 {
     struct caller caller;
     if (caller_decode(event->payload, &caller) ||
@@ -341,41 +344,41 @@ static bool called(struct core *core, struct link *link, const struct stream_eve
     if (fleet_is_out(&core->fleet) && !node_id_equal(&node->id, &core->self.id))
         return false;
     link->node = node->id;
-    opened(core, link);
+    finish_open(core, link);
     connection_limit_proved(&core->net, link);
     return true;
 }
 
-// False: the link is to be given up.
-static bool take_message(struct core *core, struct link *link, uint8_t type, struct bytes body)
+// Dispatches a message, or queues it under backpressure. Returns false if the link must be closed.
+static bool receive_message(struct core *core, struct link *link, uint8_t type, struct bytes body)
 {
     core->self.meter.received_bytes[meter_class_of(type)] += body.size;
-    if (is_question(type) && (link->requests.size || has_to_wait(core, link, type))) {
+    if (is_request(type) && (link->requests.size || has_to_wait(core, link, type))) {
         links_enqueue(&link->requests, type, body);
         return link->requests.size <= INBOX_WAITING_SIZE_MAX;
     }
     if (type == MESSAGE_DETOUR && links_is_detour(link))
-        return false; // detours in detours could come back to a link that is being heard
-    return hand_on(core, &link->node, type, body);
+        return false; // nested relaying could re-enter a link that is being processed
+    return route_message(core, &link->node, type, body);
 }
 
-static bool handle(struct core *core, struct link *link, const struct stream_event *event)
+static bool handle_event(struct core *core, struct link *link, const struct stream_event *event)
 {
     switch (event->kind) {
     case STREAM_EVENT_CALLED:
         return event->purpose == STREAM_PEER
                    ? stream_accept(&link->stream) == 0
-                   : !links_is_detour(link) && door_called(&core->intake, link, event->tag);
+                   : !links_is_detour(link) && door_accept(&core->intake, link, event->tag);
     case STREAM_EVENT_ANSWERED:
-        return answered(core, link, &event->remote);
+        return confirm_outgoing(core, link, &event->remote);
     case STREAM_EVENT_OPEN:
         link->is_open |= link->is_joining;
-        return link->is_joining || called(core, link, event);
+        return link->is_joining || confirm_incoming(core, link, event);
     case STREAM_EVENT_FRAME:
         link->used_ms = core->self.now_ms;
         if (link->is_joining)
             return door_frame(&core->intake, link, event->type, event->payload);
-        if (take_message(core, link, event->type, event->payload))
+        if (receive_message(core, link, event->type, event->payload))
             return true;
         core->self.rejected++;
         return false;
@@ -392,19 +395,19 @@ void inbox_bytes(struct core *core, uint64_t id, struct bytes data)
     struct stream_event event;
     if (!link)
         return;
-    assert(!link->is_heard);
-    link->heard_ms = core->self.now_ms;
-    link->unheard_ms = 0;
+    assert(!link->is_reading);
+    link->received_ms = core->self.now_ms;
+    link->unanswered_ms = 0;
     stream_receive(&link->stream, data);
     while (stream_next(&link->stream, &event)) {
-        link->is_heard = true;
-        bool goes_on = handle(core, link, &event);
-        link->is_heard = false;
-        if (!links_find(&core->net, id)) // what was handled may have given it up
+        link->is_reading = true;
+        bool stays_open = handle_event(core, link, &event);
+        link->is_reading = false;
+        if (!links_find(&core->net, id)) // the handler may have closed the link
             return;
         links_write(&core->net, link);
-        if (!goes_on || link->is_closing) {
-            links_give_up(&core->net, link);
+        if (!stays_open || link->is_closing) {
+            links_close(&core->net, link);
             return;
         }
     }

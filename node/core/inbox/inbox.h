@@ -1,19 +1,19 @@
-// inbox.h - what other nodes say, in datagrams and over links, handed to the room it concerns.
+// inbox.h - dispatches incoming datagrams and link messages to the modules that handle them.
 //
-// Here is the list of all messages between nodes, and who takes each. This folder sees all rooms of the core;
-// none of them sees it.
+// inbox.c lists every message type between nodes with its handler. This folder may depend on all other core
+// modules, and none may depend on it.
 //
-// Datagrams are opened (transport/peers.h): questions for a session are answered, packets go to gossip, and
-// beacons to discovery_follow.h. Nothing else comes by datagram.
+// Datagrams are decrypted (transport/peers.h). Session requests are answered, packets go to gossip, and
+// beacons go to discovery_follow.h. Nothing else arrives by datagram.
 //
-// Over links come handshakes, then messages. Who calls proves which node it is, with the records that say so
-// for a node that never heard of it. Somebody with a token is left to the door (intake/door.h), and who was
-// expelled is told why (expelled.h).
+// A link carries a handshake, then messages. The connecting node proves its identity and includes its
+// membership records in case the receiver does not know it yet. A client with an invite token is passed to
+// the join server (intake/door.h), and an expelled node is sent proof of its expulsion (expelled.h).
 //
-// Backpressure: some questions of a few bytes have answers of megabytes. So no more is answered on a link
-// than its peer reads: once LIMIT_STREAM_BURST_SIZE was said, further questions wait, in order, until all of
-// it has gone out (EVENT_STREAM_DRAINED). Who asks on and on without reading is cut off. News are taken at
-// any time, or two nodes that send each other much would wait for each other.
+// Backpressure: some requests of a few bytes have replies of megabytes. Once LIMIT_STREAM_BURST_SIZE bytes
+// have been sent on a link, further requests are queued in order until the data has drained
+// (EVENT_STREAM_DRAINED). A peer that keeps sending requests without reading is disconnected. Other messages
+// are always processed, or two nodes sending each other a lot of data would deadlock.
 #ifndef NODE_CORE_INBOX_INBOX_H
 #define NODE_CORE_INBOX_INBOX_H
 
@@ -23,15 +23,15 @@ struct address;
 struct core;
 
 enum {
-    INBOX_WAITING_SIZE_MAX = 256 * 1024, // bytes of waiting questions of one link
+    INBOX_WAITING_SIZE_MAX = 256 * 1024, // maximum bytes of queued requests per link
 };
 
 void inbox_datagram(struct core *core, const struct address *from, struct bytes packet);
-// A connection stands: `accepted` from there, or one that this node had opened.
+// Handles a newly established connection. `accepted` is true if the peer opened it.
 void inbox_opened(struct core *core, uint64_t id, const struct address *peer, bool accepted);
-// Of a connection, or of a detour. The link may be gone afterwards.
+// Handles bytes received on a direct or relayed link. The link may be freed by this call.
 void inbox_bytes(struct core *core, uint64_t id, struct bytes data);
-// In each step: answers the questions that need not wait any more.
+// Serves queued requests that no longer have to wait. Called in every step.
 void inbox_serve(struct core *core);
 
 #endif

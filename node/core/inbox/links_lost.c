@@ -11,7 +11,7 @@ void links_closed(struct core *core, uint64_t id)
         return;
     struct node_id node = link->node;
     links_forget(&core->net, link);
-    if (!node_id_is_zero(&node) && !links_find_node(&core->net, &node)) // it was the last
+    if (!node_id_is_zero(&node) && !links_find_node(&core->net, &node)) // no other link to that node remains
         told_disconnected(&core->api, &node);
 }
 
@@ -20,7 +20,7 @@ void links_drop(struct core *core, const struct node_id *node)
     for (size_t i = core->net.links.count; i-- > 0;)
         if (node_id_equal(&core->net.links.items[i]->node, node) ||
             node_id_equal(&core->net.links.items[i]->via, node))
-            links_give_up(&core->net, core->net.links.items[i]);
+            links_close(&core->net, core->net.links.items[i]);
     told_disconnected(&core->api, node);
 }
 
@@ -30,7 +30,7 @@ void links_drop_all(struct core *core)
         struct link *link = core->net.links.items[core->net.links.count - 1];
         const struct node_id node = link->node;
         if (node_id_is_zero(&node))
-            links_give_up(&core->net, link);
+            links_close(&core->net, link);
         else
             links_drop(core, &node);
     }

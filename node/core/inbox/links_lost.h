@@ -1,4 +1,4 @@
-// links_lost.h - links that are gone, and who waits in vain because of it.
+// links_lost.h - removes closed links and fails the queries that were waiting on them.
 #ifndef NODE_CORE_INBOX_LINKS_LOST_H
 #define NODE_CORE_INBOX_LINKS_LOST_H
 
@@ -7,10 +7,10 @@
 struct core;
 struct node_id;
 
-void links_closed(struct core *core, uint64_t id); // its connection is
-// The node died or moved, or its process began anew: what is said into a link to the one before reaches
-// nobody.
+void links_closed(struct core *core, uint64_t id); // handles the closing of a link's connection
+// Closes all links to or through `node`. Called when the node has died, moved or restarted, which makes those
+// links useless.
 void links_drop(struct core *core, const struct node_id *node);
-void links_drop_all(struct core *core); // this node moved, or has another place in the fleet
+void links_drop_all(struct core *core); // used when this node's address or role changes
 
 #endif

@@ -1,27 +1,27 @@
-// twin.h - another process speaks with this node's key: its disk was copied, or put back from an old copy.
+// twin.h - clone detection: another process is using this node's key, because the disk was copied or restored
+// from an old backup.
 //
-// Whoever hears a claim of its own that it never made, as new as its own or newer, speaks above it. Is the
-// other only a memory (this disk is an old copy, the machine that wrote it is gone), then that was all: the
-// node goes on as itself. If it answers, both live, and one stands aside: the one that has spoken for the
-// shorter time, so that a machine goes on undisturbed whose snapshot or image is started somewhere else, and
-// of twenty started from one image exactly one is the node. Near a tie, and whenever they do not come to an
-// end, the instances decide.
+// A node that receives an alive record with its own key that it never signed, at least as new as its own,
+// refutes it with a higher generation. If the record is merely stale (this disk is an old copy and the
+// machine that wrote the record is gone), nothing more happens. If the other process refutes in turn, both
+// are running, and the one that has been active for the shorter time becomes passive. So a machine is
+// undisturbed when its snapshot or image is started elsewhere, and of twenty machines started from one image
+// exactly one stays active. Near a tie, or if the contest does not end, the random instance ids decide.
 //
-//              a foreign claim: speak above it            it answers, and has spoken longer
-//   THE NODE ------------------------------------> MET ------------------------------------> ASIDE
-//      ^  ^------- it does not answer -------------' |                                          |
-//      |------------- it answers, and is the younger-'                                          |
-//      '------------------- the other was not reached for TWIN_GONE_MS -------------------------'
+//               foreign record: refute it              it refutes too, and is older
+//   ACTIVE --------------------------------------> MET -----------------------------------> PASSIVE
+//      ^  ^------- it does not respond ------------' |                                         |
+//      |------------- it refutes too, and is younger-'                                         |
+//      '------------------- the other was unreachable for TWIN_GONE_MS ------------------------'
 //
-// They hear of each other from members that know both. Where there are none, a beacon of our own key that
-// comes from another address (transport/discovery.h) is answered over a stream.
+// The two learn of each other through members that hear both. Failing that, a beacon with this node's key
+// from a foreign address (transport/discovery.h) is answered over a link.
 //
-// Who stands aside starts nothing, owns nothing and is silent, but for a call to the other every
-// TWIN_ASK_MS over a stream; first it hands over what the fleet does not know yet of its runs, and what
-// people signed there. When one of them moves, the other calls where it was, and beacons find the rest. So
-// the other can tell the fleet (`copy` in its alive record) where a copy waits to become a machine of its own
-// (`join --anew`), and the notice ends by itself when that is done. It remembers this on disk, and is still a
-// copy when it begins anew.
+// A passive clone starts no runs, owns no jobs and does not gossip. It only contacts the active node every
+// TWIN_PROBE_MS over a link, first sending any run history and operator records that the fleet lacks. If one
+// of them moves, the other tries the old address and beacons find the new one. The active node can thus
+// publish the clone's address (`copy` in its alive record) until the clone gets its own identity (`join
+// --anew`), at which point the notice expires. The passive state is stored on disk and survives a restart.
 #ifndef NODE_CORE_INBOX_TWIN_H
 #define NODE_CORE_INBOX_TWIN_H
 
@@ -30,18 +30,18 @@
 struct address;
 struct core;
 
-void twin_load(struct core *core, struct bytes value); // TWIN_META, from the disk
-void twin_tick(struct core *core);                     // each second
+void twin_load(struct core *core, struct bytes value); // loads the stored TWIN_META value
+void twin_tick(struct core *core);                     // called once per second
 
-// What this process has signed of itself just now. Datagrams of two processes with one key shut each other
-// out, so what is said above the other goes to some members over streams.
-void twin_spoke(struct core *core, struct bytes envelope);
-// An alive record of this node's key by another process, at least as new as our own; or a leave record, which
-// this process never signed.
-void twin_heard(struct core *core, struct bytes envelope);
-// A beacon of this node's key from an address that is not its own; maybe an echo all the same.
-void twin_called(struct core *core, const struct address *from);
-// What the other end of a stream says that proved to have our own key. False: all is said.
+// Called with each alive record that this process signs. A refutation is also sent to a few members over
+// links, because two processes with one key invalidate each other's datagram sessions.
+void twin_on_signed(struct core *core, struct bytes envelope);
+// Handles a record with this node's key that this process did not sign: an alive record at least as new as
+// its own, or a leave record.
+void twin_on_record(struct core *core, struct bytes envelope);
+// Handles a beacon with this node's key from a foreign address. It may come from a clone or be an echo.
+void twin_on_beacon(struct core *core, const struct address *from);
+// Handles MESSAGE_TWIN from a peer that has this node's key. Returns false if the link should be closed.
 bool twin_received(struct core *core, struct bytes body);
 
 #endif

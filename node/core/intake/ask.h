@@ -1,8 +1,8 @@
-// ask.h - questions about history that other nodes may answer better than this disk.
+// ask.h - sends history and status queries to peers, and answers theirs.
 //
-// A person's question goes to the own disk and to every node that may know more; rows come back as the
-// signed records they stand in, so they are as good as one's own. Who does not answer in time is named.
-// What comes back is taken in by api/told.h; here others are asked, and answered.
+// A client's query goes to the local disk and to every node that may know more. Rows come back as signed
+// records, so they are as trustworthy as local ones. Nodes that time out are reported to the client. Replies
+// are handled by api/told.h.
 #ifndef NODE_CORE_INTAKE_ASK_H
 #define NODE_CORE_INTAKE_ASK_H
 
@@ -19,47 +19,51 @@ struct intake;
 struct job;
 
 enum {
-    ASK_LATEST_COUNT = 256,    // jobs in one message
-    ASK_HELD_SIZE = 48 * 1024, // of records gathered for one message
-    ASK_OF_NODE_MAX = 2,       // questions of one node that are being answered; its others wait
+    ASK_LATEST_COUNT = 256,    // maximum jobs per reply message
+    ASK_HELD_SIZE = 48 * 1024, // bytes of records buffered per reply message
+    ASK_OF_NODE_MAX = 2,       // concurrent queries served per peer; further ones are queued
 };
 
-struct ask_question { // somebody else's, being answered from this disk
+struct ask_incoming { // a peer's query that is being answered from the local disk
     struct node_id from;
-    uint64_t number; // the asker's
+    uint64_t number; // the requester's query id
     uint64_t query;
     char job[NAME_JOB_ROOM];
-    struct bytes *held; // owned, and what they point to: records gathered for one message
+    struct bytes *held; // owned, including contents; records buffered for the next reply
     size_t held_count, held_capacity;
-    struct message_story *stories; // owned, and what they say; the same
-    size_t story_count, story_capacity;
-    size_t held_size; // of both
-    struct hash last; // record gathered; several rows may stand in one
+    struct message_story *entries; // owned, including texts; event-log entries buffered for the next reply
+    size_t entry_count, entry_capacity;
+    size_t held_size; // total bytes in `held` and `entries`
+    struct hash last; // id of the last buffered record, which may yield several rows
 };
 
 void ask_deinit(struct intake *intake);
 
-// Numbers the query and asks this disk, and all other nodes unless the asker wanted this one alone.
+// Assigns a query id and sends the query to the local disk and, unless the request is local, to all other
+// nodes.
 void ask_fleet(struct intake *intake, struct answer *answer, struct effect_query *query);
-// Asks the nodes that see to jobs how these went last: to answer->job, or to any; with answer->failed, only
-// of those that went wrong. Returns how many will answer.
+// Queries job owners for the latest result of answer->job, or of all jobs; with answer->failed, only
+// failures. Returns the number of replies to expect.
 size_t ask_latest(struct intake *intake, struct answer *answer);
-// Asks for their queues: `nodes`, or all others where there are none. Returns how many will answer.
+// Queries the queues of `nodes`, or of all peers if `count` is 0. Returns the number of replies to expect.
 size_t ask_queues(struct intake *intake, struct answer *answer, const struct node_id *nodes, size_t count);
-// Shows them the job's definition, and asks what would keep it from starting there. The same result.
-size_t ask_look(struct intake *intake, struct answer *answer, const struct job *job,
-                const struct node_id *nodes, size_t count);
+// Sends the job's definition to `nodes` and requests a preflight check. Returns the number of replies to
+// expect.
+size_t ask_preflight(struct intake *intake, struct answer *answer, const struct job *job,
+                     const struct node_id *nodes, size_t count);
 
-// Asks one node for a page, as readout_page gives it. False: it cannot be asked.
-bool ask_readout(struct intake *intake, const struct answer *answer, const struct node_id *node,
+// Requests one page of metrics (see readout_page) from a node. Returns false if the node cannot be reached.
+bool ask_metrics(struct intake *intake, const struct answer *answer, const struct node_id *node,
                  const char *after);
 
 // Handles a query (`type` is MESSAGE_QUERY_*) from another node. Returns false if it is malformed.
 bool ask_received(struct intake *intake, const struct node_id *from, enum message_type type,
                   struct bytes body);
-bool ask_is_busy(const struct intake *intake, const struct node_id *from); // with questions of that node
-void ask_looked(struct intake *intake, const struct frame *frame); // what the runner says to one: FRAME_LOOK
-// What this disk says to it. False: the query is somebody else's.
+// True if that peer has reached ASK_OF_NODE_MAX
+bool ask_is_busy(const struct intake *intake, const struct node_id *from);
+// Forwards the runner's preflight result (FRAME_PREFLIGHT)
+void ask_preflight_done(struct intake *intake, const struct frame *frame);
+// Deliver results from the local disk. Both return false if the query does not belong to this module.
 bool ask_row(struct intake *intake, uint64_t query, const struct event_row *row);
 bool ask_rows_done(struct intake *intake, uint64_t query, bool failed);
 

@@ -30,7 +30,7 @@ static uint32_t measure_error_ms(const struct intake *intake)
     uint64_t error_ms = clock->kernel_error_ms;
     if (!clock->is_synchronised && !clock->peer_count)
         return CLOCK_ERROR_UNKNOWN;
-    if (!clock->is_synchronised) // of two that differ neither knows which one is right
+    if (!clock->is_synchronised) // without a time source, the error is at least the offset from peers
         error_ms = (uint64_t)MAX_OF(llabs(clock->offset_ms), llabs(clock->apart_ms));
     size_t i = 0;
     while (i + 1 < COUNT_OF(STEPS_MS) && error_ms > STEPS_MS[i])
@@ -38,8 +38,9 @@ static uint32_t measure_error_ms(const struct intake *intake)
     return STEPS_MS[i];
 }
 
-// Each change is told to all and verified by all, and what a busy machine measures wavers.
-static void follow_error(struct intake *intake)
+// Updates the published clock error. Improvements are delayed, because measurements fluctuate and every node
+// must verify each change.
+static void update_error(struct intake *intake)
 {
     struct clock *clock = &intake->self->clock;
     uint32_t error_ms = measure_error_ms(intake);
@@ -55,42 +56,43 @@ static void follow_error(struct intake *intake)
 
 // --- evidence ---
 
-// What was stored speaks against this clock. Is there something better that speaks for it?
-static bool is_borne_out(const struct intake *intake)
+// Returns true if the clock was set or is synchronized, which outweighs stored times. A clock behind the
+// stored time must also have run for CLOCK_SURE_MS.
+static bool is_confirmed(const struct intake *intake)
 {
     const struct clock *clock = &intake->self->clock;
-    bool is_proven_wrong = clock->shown_ms < clock->stored_ms;
+    bool is_proven_wrong = clock->system_ms < clock->stored_ms;
     return (clock->was_set || clock->is_synchronised) &&
            (!is_proven_wrong || intake->self->now_ms - clock->set_ms >= CLOCK_SURE_MS);
 }
 
-static bool is_before(const struct intake *intake, char *reason, size_t room)
+static bool is_too_early(const struct intake *intake, char *reason, size_t size)
 {
     const struct clock *clock = &intake->self->clock;
-    bool is_before_build = clock->shown_ms < clock->built_ms;
-    // That it goes on until it shows a later time makes it no better.
+    bool is_before_build = clock->system_ms < clock->built_ms;
+    // A clock that was behind stays distrusted even after it ticks past the stored time.
     bool is_still_behind =
-        clock->is_distrusted && !clock->is_of_others && clock->correction_ms > CLOCK_FAR_MS;
-    bool is_before_stored = is_still_behind || clock->shown_ms < MAX_OF(clock->stored_ms, clock->certain_ms);
-    if (clock->vouched_ms || (!is_before_build && (!is_before_stored || is_borne_out(intake))))
+        clock->is_distrusted && !clock->follows_peers && clock->correction_ms > CLOCK_FAR_MS;
+    bool is_before_stored = is_still_behind || clock->system_ms < MAX_OF(clock->stored_ms, clock->certain_ms);
+    if (clock->vouched_ms || (!is_before_build && (!is_before_stored || is_confirmed(intake))))
         return false;
-    reason_copy(reason, room,
+    reason_copy(reason, size,
                 is_before_build ? REASON_CONST(CLOCK_BEFORE_BUILD) : REASON_CONST(CLOCK_BEFORE_STORED));
     return true;
 }
 
-static bool is_far(const struct gossip_clock *others, char *reason, size_t room)
+static bool is_far(const struct gossip_clock *others, char *reason, size_t size)
 {
     int64_t far_ms = llabs(others->offset_ms) - (int64_t)others->uncertainty_ms;
     if (!others->peer_count || far_ms <= CLOCK_FAR_MS)
         return false;
     const enum reason_code code = others->offset_ms > 0 ? REASON_CLOCK_BEHIND : REASON_CLOCK_AHEAD;
-    reason_copy(reason, room,
+    reason_copy(reason, size,
                 reason_make(code, llabs(others->offset_ms) / 1000 * 1000, others->peer_count).packed);
     return true;
 }
 
-static void change_mind(struct intake *intake, const char *reason)
+static void set_distrust(struct intake *intake, const char *reason)
 {
     struct clock *clock = &intake->self->clock;
     clock->is_distrusted = *reason;
@@ -104,7 +106,7 @@ static void change_mind(struct intake *intake, const char *reason)
     fleet_dirty(intake->fleet);
 }
 
-static void tell_step(struct intake *intake)
+static void log_step(struct intake *intake)
 {
     struct clock *clock = &intake->self->clock;
     long long step_ms = clock->step_ms;
@@ -121,40 +123,40 @@ static void store_time(struct intake *intake)
 {
     struct clock *clock = &intake->self->clock;
     bool is_proven = clock->is_synchronised || intake->self->now_ms - clock->set_ms >= CLOCK_PROVEN_MS;
-    if (clock->is_distrusted || !is_proven || clock->shown_ms < clock->stored_ms + CLOCK_STORE_MS)
+    if (clock->is_distrusted || !is_proven || clock->system_ms < clock->stored_ms + CLOCK_STORE_MS)
         return;
-    clock->stored_ms = clock->shown_ms;
+    clock->stored_ms = clock->system_ms;
     (void)clock_store(intake->self, CLOCK_STORED_KEY, clock->stored_ms);
 }
 
-static void grow_old(struct intake *intake)
+static void advance_age(struct intake *intake)
 {
     struct clock *clock = &intake->self->clock;
-    int64_t passed_ms = (int64_t)(intake->self->now_ms - clock->aged_ms) * CLOCK_OLD_SPEED;
-    bool is_sure = !clock->old_ms || (clock->is_synchronised && !clock->is_distrusted);
-    clock->old_ms =
-        is_sure ? intake->self->wall_ms : MIN_OF(intake->self->wall_ms, clock->old_ms + passed_ms);
+    int64_t passed_ms = (int64_t)(intake->self->now_ms - clock->aged_ms) * CLOCK_AGING_SPEED;
+    bool is_sure = !clock->aging_ms || (clock->is_synchronised && !clock->is_distrusted);
+    clock->aging_ms =
+        is_sure ? intake->self->wall_ms : MIN_OF(intake->self->wall_ms, clock->aging_ms + passed_ms);
     clock->aged_ms = intake->self->now_ms;
-    bool was_false = clock_is_sure(intake->self) && clock->old_stored_ms > clock->old_ms + CLOCK_BACK_MS;
-    if (was_false || llabs(clock->old_ms - clock->old_stored_ms) >= CLOCK_OLD_MS)
-        (void)clock_store(intake->self, CLOCK_OLD_KEY, clock->old_stored_ms = clock->old_ms);
+    bool was_ahead = clock_is_sure(intake->self) && clock->aging_stored_ms > clock->aging_ms + CLOCK_BACK_MS;
+    if (was_ahead || llabs(clock->aging_ms - clock->aging_stored_ms) >= CLOCK_OLD_MS)
+        (void)clock_store(intake->self, CLOCK_OLD_KEY, clock->aging_stored_ms = clock->aging_ms);
 }
 
-// By how much what it shows has to be corrected.
-static void correct(struct intake *intake, int64_t correction_ms)
+// Sets the offset that is added to the system clock. Small changes are ignored.
+static void set_correction(struct intake *intake, int64_t correction_ms)
 {
     struct clock *clock = &intake->self->clock;
     bool is_near = correction_ms && llabs(correction_ms - clock->correction_ms) <= CLOCK_CORRECT_MS;
     if (is_near || correction_ms == clock->correction_ms)
         return;
     clock->correction_ms = correction_ms;
-    intake->self->wall_ms = clock->shown_ms + correction_ms;
-    fleet_dirty(intake->fleet); // whoever waits for a due time waits for another time of this clock
+    intake->self->wall_ms = clock->system_ms + correction_ms;
+    fleet_dirty(intake->fleet); // due-time timers must be recomputed
 }
 
-// Of two in the middle that are both far from a clock that is not trusted, that clock cannot choose: the time
-// that this node goes by does, which is where its disk ends unless it has heard better.
-static struct gossip_clock others_of(const struct intake *intake)
+// Returns the peers' median clock offset. If this clock is distrusted and far off, a tie between two middle
+// values is broken by the corrected time, which starts from the latest stored time.
+static struct gossip_clock peer_clocks(const struct intake *intake)
 {
     const struct clock *clock = &intake->self->clock;
     const struct gossip_clock others = gossip_clock(intake->fleet->gossip, clock->is_distrusted, 0);
@@ -162,70 +164,72 @@ static struct gossip_clock others_of(const struct intake *intake)
     return is_lost ? gossip_clock(intake->fleet->gossip, true, clock->correction_ms) : others;
 }
 
-// Who tells the time tells whether its table is another. By the old one a job may be caught up that was
-// paused.
+// Returns true while startup waits for the job table to match a peer's. With a stale table, a job that was
+// paused meanwhile might be caught up.
 static bool awaits_table(const struct intake *intake, const struct gossip_clock *others)
 {
     const struct clock *clock = &intake->self->clock;
-    return !clock->is_begun && others->peer_count && !gossip_was_equal(intake->fleet->gossip, GOSSIP_TABLE) &&
-           intake->self->now_ms + CLOCK_ASK_MS < clock->ask_until_ms + CLOCK_TABLE_MS;
+    return !clock->was_checked && others->peer_count &&
+           !gossip_was_equal(intake->fleet->gossip, GOSSIP_TABLE) &&
+           intake->self->now_ms + CLOCK_ASK_MS < clock->query_until_ms + CLOCK_TABLE_MS;
 }
 
-static bool is_asked(const struct intake *intake, const struct gossip_clock *others)
+static bool has_enough_peers(const struct intake *intake, const struct gossip_clock *others)
 {
     if (awaits_table(intake, others))
         return false;
     struct node_id other;
     bool is_alone = !fleet_list(intake->fleet, UINT64_MAX, &other, 1);
-    // Of two that differ one may have a time source, and that is heard a little later.
+    // When two clocks disagree, wait longer: the peer may have a time source, which becomes known slightly
+    // later.
     bool is_far = llabs(gossip_clock(intake->fleet->gossip, true, 0).offset_ms) > CLOCK_FAR_MS;
-    bool are_all =
+    bool has_all =
         fleet_is_settled(intake->fleet) && !others->unmeasured_count && (!is_far || others->offset_ms);
-    return is_alone || are_all || others->peer_count >= CLOCK_ASK_COUNT ||
-           intake->self->now_ms >= intake->self->clock.ask_until_ms;
+    return is_alone || has_all || others->peer_count >= CLOCK_ASK_COUNT ||
+           intake->self->now_ms >= intake->self->clock.query_until_ms;
 }
 
-static void end_asking(struct intake *intake)
+static void end_peer_wait(struct intake *intake)
 {
-    intake->self->clock.ask_until_ms = 0;
-    intake->self->clock.is_begun = true;
+    intake->self->clock.query_until_ms = 0;
+    intake->self->clock.was_checked = true;
     for (size_t i = 0; i < intake->jobs->count; i++)
         schedule_job(intake->schedule, intake->jobs->items[i]);
 }
 
-// Who hears nobody goes on by what the others' time was, else from where the stored times end.
+// Returns the correction to use without peers: the last one, or else enough to reach the latest stored time.
 static int64_t correction_alone_ms(const struct intake *intake)
 {
     const struct clock *clock = &intake->self->clock;
     if (clock->correction_ms)
         return clock->correction_ms;
-    return MAX_OF(MAX_OF(clock->stored_ms, clock->written_ms) - clock->shown_ms, 0);
+    return MAX_OF(MAX_OF(clock->stored_ms, clock->written_ms) - clock->system_ms, 0);
 }
 
-static void judge(struct intake *intake, const struct gossip_clock *others)
+static void evaluate(struct intake *intake, const struct gossip_clock *others)
 {
     struct clock *clock = &intake->self->clock;
     char reason[sizeof clock->reason] = "";
-    // The others agree: then what was stored here was wrong.
+    // If the peers agree with this clock, any later stored time was wrong.
     bool is_agreed = others->peer_count && llabs(others->offset_ms) <= CLOCK_FAR_MS;
-    bool is_left = !others->peer_count && clock->is_distrusted && clock->is_of_others &&
-                   llabs(clock->correction_ms) > CLOCK_FAR_MS;
-    if (is_left)
+    bool is_now_alone = !others->peer_count && clock->is_distrusted && clock->follows_peers &&
+                        llabs(clock->correction_ms) > CLOCK_FAR_MS;
+    if (is_now_alone)
         snprintf(reason, sizeof reason, "%s", clock->reason);
     else if (!is_far(others, reason, sizeof reason) && !is_agreed)
-        (void)is_before(intake, reason, sizeof reason);
+        (void)is_too_early(intake, reason, sizeof reason);
     if ((*reason != 0) != clock->is_distrusted)
-        change_mind(intake, reason);
-    if (!clock->is_distrusted) { // what says otherwise was wrong
-        if (clock->shown_ms < clock->stored_ms)
+        set_distrust(intake, reason);
+    if (!clock->is_distrusted) { // the clock is trusted, so discard stored times that contradict it
+        if (clock->system_ms < clock->stored_ms)
             (void)clock_store(intake->self, CLOCK_STORED_KEY, clock->stored_ms = 0);
         clock->written_ms = clock->certain_ms = 0;
     }
-    clock->is_of_others = clock->is_distrusted && (others->peer_count || is_left);
+    clock->follows_peers = clock->is_distrusted && (others->peer_count || is_now_alone);
     if (others->peer_count || !clock->is_distrusted)
-        correct(intake, clock->is_distrusted ? others->offset_ms : 0);
+        set_correction(intake, clock->is_distrusted ? others->offset_ms : 0);
     else
-        correct(intake, correction_alone_ms(intake));
+        set_correction(intake, correction_alone_ms(intake));
 }
 
 static void undo(struct intake *intake, const char *job, int64_t after_ms)
@@ -234,61 +238,63 @@ static void undo(struct intake *intake, const char *job, int64_t after_ms)
                                        .class = EFFECT_WRITE_MUST,
                                        .job = job,
                                        .after_ms = after_ms,
-                                       .is_disputable = intake->self->clock.is_over};
+                                       .is_disputable = intake->self->clock.must_restart};
     outbox_write(&intake->self->outbox, &write);
 }
 
-// Memory has learnt nothing from it.
-static void undo_unborn(struct intake *intake)
+// Deletes stored records dated in the future, once the clock is confirmed. They were never applied in memory,
+// so no restart is needed.
+static void undo_future(struct intake *intake)
 {
     struct clock *clock = &intake->self->clock;
-    if (!clock->holds_unborn || !clock->is_begun || clock->is_distrusted || clock_is_disputed(intake->self) ||
-        (!clock->peer_count && !clock->is_synchronised))
+    if (!clock->has_future || !clock->was_checked || clock->is_distrusted ||
+        clock_is_disputed(intake->self) || (!clock->peer_count && !clock->is_synchronised))
         return;
-    clock->holds_unborn = false;
+    clock->has_future = false;
     undo(intake, "", intake->self->wall_ms + CLOCK_BACK_MS);
 }
 
-void clock_judge(struct intake *intake)
+void clock_evaluate(struct intake *intake)
 {
     struct clock *clock = &intake->self->clock;
-    struct gossip_clock others = others_of(intake);
-    tell_step(intake);
-    if (clock->ask_until_ms && is_asked(intake, &others))
-        end_asking(intake);
-    if (clock->ask_until_ms && clock->is_begun) // until then it is as it was
+    struct gossip_clock others = peer_clocks(intake);
+    log_step(intake);
+    if (clock->query_until_ms && has_enough_peers(intake, &others))
+        end_peer_wait(intake);
+    if (clock->query_until_ms &&
+        clock->was_checked) // keep the previous assessment until the peers have replied
         return;
     clock->offset_ms = others.offset_ms;
     clock->apart_ms = gossip_clock(intake->fleet->gossip, true, 0).offset_ms;
     clock->peer_count = others.peer_count;
-    judge(intake, &others);
-    if (clock->is_begun) // before, nothing is done by it
+    evaluate(intake, &others);
+    if (clock->was_checked) // nothing is scheduled by this clock before then
         clock->reached_ms = MAX_OF(clock->reached_ms, intake->self->wall_ms);
-    grow_old(intake);
-    undo_unborn(intake);
-    follow_error(intake);
+    advance_age(intake);
+    undo_future(intake);
+    update_error(intake);
     store_time(intake);
 }
 
 void clock_tick(struct intake *intake)
 {
     const struct clock *clock = &intake->self->clock;
-    if (!clock->ask_until_ms)
+    if (!clock->query_until_ms)
         return;
-    struct gossip_clock others = others_of(intake);
-    if (!is_asked(intake, &others))
+    struct gossip_clock others = peer_clocks(intake);
+    if (!has_enough_peers(intake, &others))
         return;
     if (clock->correction_ms || llabs(others.offset_ms) > CLOCK_FAR_MS)
-        clock_judge(intake);
+        clock_evaluate(intake);
     else
-        end_asking(intake);
+        end_peer_wait(intake);
 }
 
 void clock_begin(struct intake *intake)
 {
     struct clock *clock = &intake->self->clock;
-    clock->written_ms = clock->old_stored_ms; // a disk may have no job
-    clock->certain_ms = MAX_OF(clock->old_stored_ms - CLOCK_BACK_MS, 0);
+    clock->written_ms = clock->aging_stored_ms; // lower bound for a disk that has no jobs
+    clock->certain_ms = MAX_OF(clock->aging_stored_ms - CLOCK_BACK_MS, 0);
     for (size_t i = 0; i < intake->jobs->count; i++) {
         struct job *job = intake->jobs->items[i];
         for (size_t k = 0; k < job->trigger_count; k++) {
@@ -302,8 +308,9 @@ void clock_begin(struct intake *intake)
     clock->set_ms = clock->aged_ms = intake->self->now_ms;
 }
 
-// Of a schedule that was replaced in that time only its claims are left. What still runs here is told by the
-// runner each time, whatever is undone, until it ends (schedule/run_events.c).
+// Returns true if the job has claims due after `back_ms`, which may be all that remains of a replaced
+// schedule. Running attempts are ignored, as the runner reports them again after any undo
+// (schedule/run_events.c).
 static bool has_claims_ahead(const struct intake *intake, const struct known *known, int64_t back_ms)
 {
     for (size_t i = known->count; i > 0 && known->items[i - 1].key.due_ms > back_ms; i--)
@@ -315,10 +322,10 @@ static bool has_claims_ahead(const struct intake *intake, const struct known *kn
 static bool is_ahead(const struct intake *intake, const struct job *job)
 {
     int64_t back_ms = intake->self->wall_ms + CLOCK_BACK_MS,
-            most_ms = MAX_OF(stamp_wall_ms(job->spec.since), back_ms);
-    bool is_ahead = has_claims_ahead(intake, &job->known, back_ms);
+            max_ms = MAX_OF(stamp_wall_ms(job->spec.since), back_ms);
+    bool is_ahead = has_claims_ahead(intake, &job->attempts, back_ms);
     for (size_t i = 0; i < job->trigger_count; i++)
-        is_ahead |= job->triggers[i].cursor.decided_ms > most_ms;
+        is_ahead |= job->triggers[i].cursor.decided_ms > max_ms;
     return is_ahead;
 }
 
@@ -329,35 +336,36 @@ static bool has_jumped(const struct intake *intake)
            llabs(offset_ms - intake->self->clock.followed_ms) >= CLOCK_FAR_MS;
 }
 
-void clock_follow(struct intake *intake)
+void clock_handle_jump(struct intake *intake)
 {
     struct clock *clock = &intake->self->clock;
-    if (has_jumped(intake) && !clock->ask_until_ms)
-        clock_judge(intake);
-    bool is_answered = clock->vouched_ticket <= intake->self->settled_ticket; // whoever vouched for it
+    if (has_jumped(intake) && !clock->query_until_ms)
+        clock_evaluate(intake);
+    // A pending `clock trust` must be answered first
+    bool is_answered = clock->vouched_ticket <= intake->self->settled_ticket;
     if (!clock_is_known(intake->self) || !is_answered || !has_jumped(intake))
         return;
     clock->followed_ms = intake->self->wall_ms - (int64_t)intake->self->now_ms;
-    clock->holds_unborn = true; // by another time than this it was found to have come
-    clock->is_over = intake->self->wall_ms + CLOCK_BACK_MS < clock->reached_ms;
-    for (size_t i = 0; i < intake->jobs->count && !clock->is_over; i++)
-        clock->is_over = is_ahead(intake, intake->jobs->items[i]);
-    if (!clock->is_over)
-        jobs_follow_time(intake);
+    clock->has_future = true; // records accepted before the jump may now be in the future
+    clock->must_restart = intake->self->wall_ms + CLOCK_BACK_MS < clock->reached_ms;
+    for (size_t i = 0; i < intake->jobs->count && !clock->must_restart; i++)
+        clock->must_restart = is_ahead(intake, intake->jobs->items[i]);
+    if (!clock->must_restart)
+        jobs_on_time_jump(intake);
 }
 
-// Up to where a trigger was decided before time went wrong. Where that is not known any more, so far back
-// that the next process still learns from the disk what was done since; and before the verdict that led into
-// the false time, for this time may be false as well.
+// Returns the trigger's cursor from before the clock jump. If that is unknown, goes back far enough for the
+// next process to rebuild it from disk, and before the first skip record of the jump, as the current time may
+// be wrong too.
 static int64_t certain_ms(const struct intake *intake, const struct trigger_state *slot)
 {
-    int64_t learnt_ms = intake->self->wall_ms - CLOCK_LEARNT_MS;
+    int64_t reload_ms = intake->self->wall_ms - CLOCK_LOADED_MS;
     if (slot->cursor.loaded_ms <= intake->self->wall_ms)
         return slot->cursor.loaded_ms;
-    return slot->cursor.first_skip_ms ? MIN_OF(slot->cursor.first_skip_ms - 1, learnt_ms) : learnt_ms;
+    return slot->cursor.first_skip_ms ? MIN_OF(slot->cursor.first_skip_ms - 1, reload_ms) : reload_ms;
 }
 
-// The cursors that were undone had taken the place of those before them.
+// Writes earlier cursors to replace the undone ones, which had overwritten their predecessors.
 static void write_cursors(struct intake *intake, const struct job *job)
 {
     for (size_t i = 0; i < job->trigger_count; i++) {
@@ -372,9 +380,9 @@ static void write_cursors(struct intake *intake, const struct job *job)
 void clock_end(struct intake *intake)
 {
     struct clock *clock = &intake->self->clock;
-    if (!clock->is_over || clock->has_ended)
+    if (!clock->must_restart || clock->is_restarting)
         return;
-    clock->has_ended = true;
+    clock->is_restarting = true;
     coalesce_write_all(intake->runs);
     ledger_flush(intake->runs);
     bool is_all = intake->self->wall_ms + CLOCK_BACK_MS < clock->reached_ms;
@@ -390,15 +398,16 @@ void clock_end(struct intake *intake)
     }
     long long back_s = (clock->reached_ms - intake->self->wall_ms) / 1000;
     story_add(intake->self, NULL, NULL, REASON_LOG_CLOCK_JUMP_UNDONE, back_s * 1000);
-    outbox_notice(&intake->self->outbox, EFFECT_WARNING, "time was %lld s ahead; beginning anew", back_s);
+    outbox_notice(&intake->self->outbox, EFFECT_WARNING, "the clock was %lld s ahead; restarting", back_s);
     ledger_flush(intake->runs);
-    outbox_again(&intake->self->outbox);
+    outbox_restart(&intake->self->outbox);
 }
 
-// --- what happens to it ---
+// --- clock events ---
 
-// Until the others were asked, what was counted on is still counted on.
-static void was_set(struct intake *intake, int64_t step_ms)
+// Handles a clock step. The previous time is kept, through the correction, until the peers have been
+// consulted.
+static void handle_step(struct intake *intake, int64_t step_ms)
 {
     struct clock *clock = &intake->self->clock;
     clock->step_ms += step_ms;
@@ -406,24 +415,24 @@ static void was_set(struct intake *intake, int64_t step_ms)
     clock->was_set = true;
     if (!intake->self->is_ready)
         return;
-    struct gossip_clock others = others_of(intake);
+    struct gossip_clock others = peer_clocks(intake);
     gossip_forget_clocks(intake->fleet->gossip);
     if (!others.peer_count && !others.unmeasured_count && !clock->correction_ms)
         return;
     clock->correction_ms -= step_ms;
-    clock->ask_until_ms = intake->self->now_ms + CLOCK_ASK_MS;
+    clock->query_until_ms = intake->self->now_ms + CLOCK_ASK_MS;
 }
 
 void clock_advance(struct intake *intake, int64_t shown_ms)
 {
     struct clock *clock = &intake->self->clock;
-    // The time while the machine was suspended has passed as well.
+    // Boot time is used because it includes time spent suspended.
     uint64_t boottime_ms = intake->self->boottime_ns / 1000000;
     int64_t passed_ms = (int64_t)(boottime_ms - clock->last_boottime_ms),
             step_ms = shown_ms - clock->last_wall_ms - passed_ms;
-    clock->shown_ms = shown_ms;
+    clock->system_ms = shown_ms;
     if (clock->last_wall_ms && llabs(step_ms) >= CLOCK_STEP_MS)
-        was_set(intake, step_ms);
+        handle_step(intake, step_ms);
     clock->last_wall_ms = shown_ms;
     clock->last_boottime_ms = boottime_ms;
     intake->self->wall_ms = shown_ms + clock->correction_ms;
@@ -431,26 +440,26 @@ void clock_advance(struct intake *intake, int64_t shown_ms)
 
 void clock_kernel(struct intake *intake, const struct event_clock *kernel)
 {
-    bool is_news = kernel->is_synchronised != intake->self->clock.is_synchronised;
+    bool has_changed = kernel->is_synchronised != intake->self->clock.is_synchronised;
     intake->self->clock.is_synchronised = kernel->is_synchronised;
     intake->self->clock.kernel_error_ms = kernel->error_ms;
-    follow_error(intake);
-    if (is_news && intake->self->is_ready)
+    update_error(intake);
+    if (has_changed && intake->self->is_ready)
         fleet_renew(intake->fleet);
 }
 
 uint64_t clock_vouch(struct intake *intake, bool is_right)
 {
     struct clock *clock = &intake->self->clock;
-    clock->vouched_ms = is_right ? MAX_OF(clock->shown_ms, 1) : 0;
+    clock->vouched_ms = is_right ? MAX_OF(clock->system_ms, 1) : 0;
     uint64_t ticket = clock_store(intake->self, CLOCK_VOUCHED_KEY, clock->vouched_ms);
-    if (is_right) { // what was stored before is thereby said to be wrong, or not worth more
+    if (is_right) { // the operator's word overrides any stored time
         clock->stored_ms = 0;
         ticket = clock_store(intake->self, CLOCK_STORED_KEY, 0);
-        correct(intake, 0);
+        set_correction(intake, 0);
     }
     story_add(intake->self, NULL, NULL, is_right ? REASON_LOG_CLOCK_VOUCHED : REASON_LOG_CLOCK_UNVOUCHED);
     clock->vouched_ticket = ticket;
-    clock_judge(intake);
+    clock_evaluate(intake);
     return ticket;
 }

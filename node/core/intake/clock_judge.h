@@ -1,7 +1,6 @@
-// clock_judge.h - judges this machine's clock, and does what follows from it.
+// clock_evaluate.h - decides whether to trust this machine's clock, and recovers from clock jumps.
 //
-// Which evidence counts and what becomes of jobs and records is told in self/clock.h, which also has what was
-// found.
+// self/clock.h describes the evidence used and the effect on jobs and records, and holds the resulting state.
 #ifndef NODE_CORE_INTAKE_CLOCK_JUDGE_H
 #define NODE_CORE_INTAKE_CLOCK_JUDGE_H
 
@@ -11,16 +10,16 @@
 struct event_clock;
 struct intake;
 
-void clock_begin(struct intake *intake); // the disk was read: how late does it say it is?
-// The time of the event that follows, by what the clock shows. Notices that the clock was set.
+void clock_begin(struct intake *intake); // derives the latest stored time after loading
+// Sets the wall time for the next event from the system clock reading `shown_ms`, and detects clock steps.
 void clock_advance(struct intake *intake, int64_t shown_ms);
 void clock_kernel(struct intake *intake, const struct event_clock *kernel);
-void clock_judge(struct intake *intake); // each second, and when something bears on it
-void clock_tick(struct intake *intake);  // after every event: have the others been asked?
-// Before anything starts: when time has jumped, the jobs are told, or this process is over.
-void clock_follow(struct intake *intake);
-void clock_end(struct intake *intake); // last thing with every event: a process that is over says so
-// A person says that the clock is right now, or takes that back. The ticket of what is written for it.
+void clock_evaluate(struct intake *intake); // re-evaluates trust; called each second and on new evidence
+void clock_tick(struct intake *intake);     // ends the wait for peers' clocks; called after every event
+// Reacts to a time jump before any run starts: reschedules the jobs, or marks this process for a restart.
+void clock_handle_jump(struct intake *intake);
+void clock_end(struct intake *intake); // if marked for a restart, undoes future records and restarts
+// Records that an operator vouches for the clock, or withdraws that. Returns the ticket of the write.
 uint64_t clock_vouch(struct intake *intake, bool is_right);
 
 #endif

@@ -31,7 +31,7 @@ enum {
     DOOR_WEIGHT = 100,
     DOOR_MEMBER_MAX = 16,
     DOOR_BATCH_BYTES = 48 * 1024,
-    DOOR_DIRECTORY_BYTES = 256 * 1024, // some six hundred nodes; of more its agent fetches the rest
+    DOOR_DIRECTORY_BYTES = 256 * 1024, // about 600 nodes; the new agent fetches the rest
 };
 
 static const struct directory_record *find_invite(const struct intake *intake,
@@ -50,7 +50,7 @@ static const struct directory_record *find_invite(const struct intake *intake,
     return NULL;
 }
 
-bool door_called(struct intake *intake, struct link *link, const uint8_t tag[STREAM_TAG_SIZE])
+bool door_accept(struct intake *intake, struct link *link, const uint8_t tag[STREAM_TAG_SIZE])
 {
     const struct directory_record *invite = find_invite(intake, tag);
     if (!invite) {
@@ -72,9 +72,9 @@ static bool refuse(struct intake *intake, struct link *link, const char *format,
     return stream_send(&link->stream, JOIN_REFUSED, bytes_of_text(text)) == 0;
 }
 
-// Signs the admission, gives it to the directory and the disk. False: it could not be taken.
+// Signs an admission record, ingests it and gossips it. Returns false if it was rejected.
 static bool admit(struct intake *intake, const struct directory_record *invite,
-                  const struct join_request *request, uint32_t use, struct intake_note *ret_note)
+                  const struct join_request *request, uint32_t use, struct intake_result *ret_note)
 {
     struct admission admission = {.invite = invite->id.hash,
                                   .use = use,
@@ -86,22 +86,24 @@ static bool admit(struct intake *intake, const struct directory_record *invite,
     CLEANUP(buffer_deinit) struct buffer body = {0}, envelope = {0};
     admission_encode(&admission, &body);
     envelope_sign(&intake->self->signer, ENVELOPE_ADMISSION, buffer_view(&body), &envelope);
-    int outcome = intake_record(intake, buffer_view(&envelope), INTAKE_GUEST, ret_note);
+    int outcome = intake_record(intake, buffer_view(&envelope), INTAKE_JOINING, ret_note);
     if (outcome == 0)
         fleet_spread(intake->fleet, &ret_note->id, buffer_view(&envelope), NULL);
     return outcome == 0;
 }
 
-static bool refuse_used(struct intake *intake, struct link *link, const struct door_uses *uses)
+static bool refuse_used(struct intake *intake, struct link *link, const struct invite_uses *uses)
 {
     char when[INSTANT_TEXT_SIZE];
     instant_print(uses->last->body.admission.at_ms, when);
-    return refuse(intake, link, "this token is used: by %s at %s; ask for a new one with `katydid invite`",
+    return refuse(intake, link,
+                  "this token was already used by %s at %s; get a new one with `katydid invite`",
                   uses->last->body.admission.name, when);
 }
 
-// Those who left or were expelled need theirs no more. That of a dead one is given to a machine whose person
-// asks for it: the later one has the name, and the jobs pinned to it, even if the other comes back.
+// Refuses the request if its name is taken. Names of nodes that left or were expelled are free. A dead node's
+// name is given out only if requested explicitly; the new node then keeps the name and its pinned jobs even
+// if the old one returns.
 static bool is_name_refused(struct intake *intake, struct link *link, const struct join_request *request)
 {
     struct node_id by = node_id_of(&request->node_key);
@@ -111,93 +113,94 @@ static bool is_name_refused(struct intake *intake, struct link *link, const stru
             (state == FLEET_DEAD && request->is_chosen))
             continue;
         if (state == FLEET_DEAD)
-            (void)refuse(intake, link,
-                         "%s is the name of a node that is dead; --name %s makes this machine its successor, "
-                         "or choose another",
-                         node->name, node->name);
+            (void)refuse(
+                intake, link,
+                "%s is the name of a dead node; use --name %s to replace that node, or choose another name",
+                node->name, node->name);
         else
-            (void)refuse(intake, link, "another node is called %s already; choose another with --name",
+            (void)refuse(intake, link, "a node named %s already exists; choose another name with --name",
                          node->name);
         return true;
     }
     return false;
 }
 
-// An invite for a certain name gives it, whatever the machine calls itself. One that replaces a node ends
-// that node's key now, and with it its right to the name.
-static void take_place(struct intake *intake, const struct invite *invite, struct join_request *request)
+// Applies the invite's terms. A fixed name overrides the requested one, and a replacement invite expels the
+// old node, which frees its name.
+static void apply_invite(struct intake *intake, const struct invite *invite, struct join_request *request)
 {
-    struct intake_note note;
+    struct intake_result note;
     if (!strchr(invite->name_pattern, '*'))
         snprintf(request->name, sizeof request->name, "%s", invite->name_pattern);
-    if (invite->expels.size && intake_record(intake, invite->expels, INTAKE_GUEST, &note) == 0)
+    if (invite->expels.size && intake_record(intake, invite->expels, INTAKE_JOINING, &note) == 0)
         fleet_spread(intake->fleet, &note.id, invite->expels, NULL);
 }
 
-// Says why the token lets nobody in any more.
-static bool is_closed(struct intake *intake, struct link *link, const struct invite *invite,
-                      const struct door_uses *uses)
+// Refuses the request and returns true if the token cannot be used now.
+static bool is_token_refused(struct intake *intake, struct link *link, const struct invite *invite,
+                             const struct invite_uses *uses)
 {
-    if (door_guests_find_withdrawal(intake->net, invite))
-        (void)refuse(intake, link, "this token was taken back; ask for a new one with `katydid invite`");
+    if (door_guests_find_revocation(intake->net, invite))
+        (void)refuse(intake, link, "this token was revoked; get a new one with `katydid invite`");
     else if (uses->next >= invite->uses)
         (void)refuse_used(intake, link, uses);
     else if (answer_is_leaving(intake->answers))
         (void)refuse(intake, link,
-                     "%s is leaving the fleet; ask another node for a token with `katydid invite`",
+                     "%s is leaving the fleet; get a token from another node with `katydid invite`",
                      fleet_node_name(intake->fleet, &intake->self->id));
     else if (!clock_is_trusted(intake->self))
         (void)refuse(intake, link,
                      "%s does not trust its clock, so it cannot tell whether this token has expired",
                      fleet_node_name(intake->fleet, &intake->self->id));
     else if (intake->self->wall_ms > invite->expires_ms)
-        (void)refuse(intake, link, "this token has expired; ask for a new one with `katydid invite`");
+        (void)refuse(intake, link, "this token has expired; get a new one with `katydid invite`");
     else if (permission_term_is_postdated(invite->made_ms, invite->expires_ms, intake->self->wall_ms))
         (void)refuse(intake, link,
-                     "this token was made under a clock far ahead; ask for a new one with `katydid invite`");
+                     "this token is dated too far in the future; get a new one with `katydid invite`");
     else
         return false;
     return true;
 }
 
-static bool request(struct intake *intake, struct link *link, struct bytes body)
+static bool handle_request(struct intake *intake, struct link *link, struct bytes body)
 {
     struct join_request request;
-    struct intake_note note = {.text = ""};
+    struct intake_result note = {.text = ""};
     const struct directory_record *invite = directory_find_record(&intake->self->directory, &link->invite);
     if (!invite || join_request_decode(body, &request) ||
         !join_request_verify(&request, stream_hash(&link->stream), &invite->body.invite.token_key))
         return refuse(intake, link, "the request is not signed by the token's key");
-    struct door_uses uses = door_guests_count_uses(intake->net, &invite->id, &request.node_key);
-    struct door_guest guest = {.link = link->id, .node = node_id_of(&request.node_key)};
+    struct invite_uses uses = door_guests_count_uses(intake->net, &invite->id, &request.node_key);
+    struct join_session guest = {.link = link->id, .node = node_id_of(&request.node_key)};
     if (uses.own) {
         guest.admission = uses.own->id;
     } else {
-        if (is_closed(intake, link, &invite->body.invite, &uses))
+        if (is_token_refused(intake, link, &invite->body.invite, &uses))
             return true;
-        take_place(intake, &invite->body.invite, &request);
+        apply_invite(intake, &invite->body.invite, &request);
         if (is_name_refused(intake, link, &request))
             return true;
         if (!admit(intake, invite, &request, uses.next, &note))
             return refuse(intake, link, "this node was not admitted: %s", note.text);
         guest.admission = note.id;
     }
-    guest.ticket = intake->self->outbox.ticket; // an admission of a moment ago may not be durable yet
+    guest.ticket = intake->self->outbox.ticket; // a recent admission may not be durable yet
     door_guests_add(intake->net, &guest);
     door_settled(intake);
     return true;
 }
 
-// The last word: the guest's keys record. Whatever it is, the conversation is over.
-static bool take_keys(struct intake *intake, const struct link *link, struct bytes body)
+// Ingests the joining node's keys record, the last message of a join. Always returns false, to close the
+// link.
+static bool accept_keys(struct intake *intake, const struct link *link, struct bytes body)
 {
-    const struct door_guest *guest = door_guests_find(intake->net, link->id);
+    const struct join_session *guest = door_guests_find(intake->net, link->id);
     struct envelope envelope;
-    struct intake_note note;
-    if (!guest || !guest->is_told || envelope_parse(body, &envelope) || envelope.kind != ENVELOPE_KEYS ||
+    struct intake_result note;
+    if (!guest || !guest->is_sent || envelope_parse(body, &envelope) || envelope.kind != ENVELOPE_KEYS ||
         !node_id_equal(&envelope.signer, &guest->node))
         intake->self->rejected++;
-    else if (intake_record(intake, body, INTAKE_GUEST, &note) == 0)
+    else if (intake_record(intake, body, INTAKE_JOINING, &note) == 0)
         fleet_spread(intake->fleet, &note.id, body, NULL);
     intake_retry(intake);
     return false;
@@ -206,14 +209,14 @@ static bool take_keys(struct intake *intake, const struct link *link, struct byt
 bool door_frame(struct intake *intake, struct link *link, uint8_t type, struct bytes body)
 {
     if (type == JOIN_KEYS)
-        return take_keys(intake, link, body);
+        return accept_keys(intake, link, body);
     if (type == JOIN_REQUEST && !door_guests_find(intake->net, link->id))
-        return request(intake, link, body);
+        return handle_request(intake, link, body);
     intake->self->rejected++;
     return false;
 }
 
-struct batch { // records on their way to the new node
+struct batch { // records being sent to the joining node
     struct link *link;
     struct bytes items[MESSAGE_LIST_MAX];
     size_t count, bytes;
@@ -241,7 +244,7 @@ static void add_proof(struct intake *intake, struct batch *batch, const struct n
     CLEANUP(record_queue_deinit) struct record_queue proof = {0};
     struct record_id id;
     directory_prove(&intake->self->directory, node, &proof);
-    while (record_queue_take(&proof, &id))
+    while (record_queue_pop(&proof, &id))
         batch_add(batch, directory_record_bytes(directory_find_record(&intake->self->directory, &id)));
 }
 
@@ -253,7 +256,7 @@ static void add_member(struct intake *intake, struct batch *batch, const struct 
     batch_add(batch, buffer_view(&member->record));
 }
 
-// Machines are let in one by one and switched on together: what each knows by then it need not ask for.
+// Adds the directory, so that nodes that join one by one and then start together need not all fetch it.
 static void add_directory(struct intake *intake, struct batch *batch)
 {
     const struct reconcile_view live = directory_live(&intake->self->directory);
@@ -266,8 +269,9 @@ static void add_directory(struct intake *intake, struct batch *batch)
     }
 }
 
-// Genesis, the authority log, this node, the new one, the others, and of some where they are reached.
-static void hand_over(struct intake *intake, struct link *link, const struct door_guest *guest)
+// Sends the joining node the genesis record, the authority log, the directory and the addresses of some live
+// members.
+static void send_bootstrap(struct intake *intake, struct link *link, const struct join_session *guest)
 {
     struct batch batch = {.link = link};
     batch_add(&batch, buffer_view(&intake->self->authority.genesis_envelope));
@@ -278,11 +282,11 @@ static void hand_over(struct intake *intake, struct link *link, const struct doo
     add_directory(intake, &batch);
     const struct members *members = gossip_members(intake->fleet->gossip);
     add_member(intake, &batch, gossip_find(intake->fleet->gossip, &intake->self->id));
-    for (size_t i = 0, told = 0; i < members->count && told < DOOR_MEMBER_MAX; i++) {
+    for (size_t i = 0, added = 0; i < members->count && added < DOOR_MEMBER_MAX; i++) {
         if (members_is_self(members, members->nodes[i]) || !members_is_counted(members->nodes[i]))
             continue;
         add_member(intake, &batch, members->nodes[i]);
-        told++;
+        added++;
     }
     batch_send(&batch);
     (void)!stream_send(&link->stream, JOIN_ADMITTED, bytes_of(guest->admission.hash.b, HASH_SIZE));
@@ -290,13 +294,13 @@ static void hand_over(struct intake *intake, struct link *link, const struct doo
 
 void door_settled(struct intake *intake)
 {
-    for (size_t i = 0; i < intake->net->door.count; i++) {
-        struct door_guest *guest = &intake->net->door.guests[i];
+    for (size_t i = 0; i < intake->net->joins.count; i++) {
+        struct join_session *guest = &intake->net->joins.sessions[i];
         struct link *link = links_find(intake->net, guest->link);
-        if (guest->is_told || guest->ticket > intake->self->settled_ticket || !link)
+        if (guest->is_sent || guest->ticket > intake->self->settled_ticket || !link)
             continue;
-        guest->is_told = true;
-        hand_over(intake, link, guest);
+        guest->is_sent = true;
+        send_bootstrap(intake, link, guest);
         links_write(intake->net, link);
     }
 }

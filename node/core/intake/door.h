@@ -1,10 +1,10 @@
-// door.h - lets machines with a token into the fleet: the redeemer's side of a join.
+// door.h - join server: admits machines that present an invite token for this node.
 //
-// The door opens to those who know an invite that names this node (the call shows its tag); to anybody
-// else a join connection is closed without a byte. Who holds a token that is used or has expired is told
-// so. A use is durable before it is answered, and the same node key gets the same answer again, so a lost
-// reply costs no use. The new node leaves its keys record here before it has an agent, so that the fleet
-// can talk to it from its first packet on.
+// The handshake carries the tag of an invite that names this node. Any other join connection is closed
+// without a reply. The holder of a used or expired token gets an error message. Each use is durable before it
+// is answered, and the same node key gets the same answer again, so a lost reply does not use up the token.
+// The joining node submits its keys record before it starts its agent, so that the fleet can decrypt its very
+// first packet.
 #ifndef NODE_CORE_INTAKE_DOOR_H
 #define NODE_CORE_INTAKE_DOOR_H
 
@@ -14,9 +14,10 @@
 struct intake;
 struct link;
 
-// Each returns false when the link is to be closed. The call shows the tag of an invite, and frames follow.
-bool door_called(struct intake *intake, struct link *link, const uint8_t tag[STREAM_TAG_SIZE]);
+// Handle the handshake, which carries an invite's tag, and the frames after it. Both return false if the link
+// must be closed.
+bool door_accept(struct intake *intake, struct link *link, const uint8_t tag[STREAM_TAG_SIZE]);
 bool door_frame(struct intake *intake, struct link *link, uint8_t type, struct bytes body);
-void door_settled(struct intake *intake); // more writes are durable
+void door_settled(struct intake *intake); // answers joins whose admission has become durable
 
 #endif

@@ -24,52 +24,53 @@
 #include "proto/envelope.h"
 #include "proto/message.h"
 
-// What proves other nodes it is shown with what they said (runner_feed_node), and has no use for before.
+// Returns true for record kinds that the runner needs at once. Other nodes' membership proofs are sent only
+// along with their records (runner_feed_node).
 static bool concerns_runner(uint8_t kind)
 {
     return kind == ENVELOPE_AUTHORITY || kind == ENVELOPE_NODE || kind == ENVELOPE_DEFINITION ||
            kind == ENVELOPE_PAUSE || kind == ENVELOPE_DELETE || kind == ENVELOPE_ORDER;
 }
 
-// The first definition of a name replaces none that somebody who broke in here could make the runner start.
-// So only whoever claims a due time shows it: a fleet may be given thousands at once.
-static bool may_be_asked_for(const struct intake *intake, const struct envelope *envelope,
-                             const struct record_id *id)
+// Returns true if the runner can fetch the record on demand. A job's first definition supersedes nothing that
+// an attacker could roll back to, and thousands may arrive at once.
+static bool is_fetched_on_demand(const struct intake *intake, const struct envelope *envelope,
+                                 const struct record_id *id)
 {
     const struct table_record *record =
         envelope->kind == ENVELOPE_DEFINITION ? table_find_record(&intake->self->table, id) : NULL;
     return record && record->life == 1 && record->version == 1;
 }
 
-// What peers sent of these kinds is at theirs too. What a person handed over is in force from now on, so it
-// is kept even where the disk is found full only now: it takes the ballast's room. What comes after that is
-// refused before it is in force (api/api_put.c).
-static uint64_t write(struct intake *intake, const struct envelope *envelope, enum intake_origin origin,
-                      const struct intake_note *note)
+// Stores the record and returns the write ticket. On a full disk, a peer's definitions, requests and events
+// may be dropped, since the peer has them. A client's record is already in effect, so it uses the reserved
+// space; later ones are refused (api/api_put.c).
+static uint64_t store_record(struct intake *intake, const struct envelope *envelope,
+                             enum intake_origin origin, const struct intake_result *note)
 {
-    bool may_lack =
-        origin != INTAKE_PERSON && (envelope->kind == ENVELOPE_DEFINITION ||
+    bool may_drop =
+        origin != INTAKE_CLIENT && (envelope->kind == ENVELOPE_DEFINITION ||
                                     envelope->kind == ENVELOPE_ORDER || envelope->kind == ENVELOPE_EVENT);
-    bool is_of_newcomer =
+    bool is_of_new_node =
         origin == INTAKE_PEER && (envelope->kind == ENVELOPE_ADMISSION || envelope->kind == ENVELOPE_KEYS);
-    const struct effect_write write = {.kind = EFFECT_WRITE_RECORD,
-                                       .class = may_lack ? EFFECT_WRITE_MAY : EFFECT_WRITE_MUST,
-                                       .can_wait = is_of_newcomer && fleet_is_starting(intake->fleet),
-                                       .record = note->id.hash,
-                                       .stamp = note->stamp,
-                                       .record_kind = envelope->kind,
-                                       .signer = envelope->signer,
-                                       .envelope = envelope->whole};
-    return outbox_write(&intake->self->outbox, &write);
+    const struct effect_write store_record = {.kind = EFFECT_WRITE_RECORD,
+                                              .class = may_drop ? EFFECT_WRITE_MAY : EFFECT_WRITE_MUST,
+                                              .can_wait = is_of_new_node && fleet_is_starting(intake->fleet),
+                                              .record = note->id.hash,
+                                              .stamp = note->stamp,
+                                              .record_kind = envelope->kind,
+                                              .signer = envelope->signer,
+                                              .envelope = envelope->whole};
+    return outbox_write(&intake->self->outbox, &store_record);
 }
 
-static int refuse(struct intake_note *note, const char *text)
+static int refuse(struct intake_result *note, const char *text)
 {
     note->text = text;
     return INTAKE_REFUSED;
 }
 
-// The record id of an envelope that was just accepted: its signer is known.
+// Returns the record id of an envelope that was just accepted, whose signer is therefore known.
 static struct record_id intake_id(const struct intake *intake, const struct envelope *envelope)
 {
     const struct public_key *key = authority_log_find_key(&intake->self->authority, &envelope->signer);
@@ -79,7 +80,7 @@ static struct record_id intake_id(const struct intake *intake, const struct enve
     return envelope_id(envelope, &intake->self->fleet, key ? key : &node->key);
 }
 
-static int take_authority(struct intake *intake, const struct envelope *envelope, struct intake_note *note)
+static int add_authority(struct intake *intake, const struct envelope *envelope, struct intake_result *note)
 {
     uint64_t needed;
     int outcome = authority_log_add(&intake->self->authority, envelope->whole, &needed);
@@ -91,33 +92,34 @@ static int take_authority(struct intake *intake, const struct envelope *envelope
         return refuse(note, authority_log_outcome_text(outcome));
     if (outcome == AUTHORITY_LOG_FORK)
         outbox_notice(&intake->self->outbox, EFFECT_ERROR,
-                      "the authority log has parted: the root key signed two entries with one number");
+                      "the authority log has forked: the root key signed two entries with the same number");
     note->id = intake_id(intake, envelope);
     directory_recheck(&intake->self->directory, &intake->self->authority);
     table_recheck(&intake->self->table, &intake->self->authority);
     emissions_recheck(intake->causes);
     takeover_recheck(intake->takeovers);
-    fleet_dirty(intake->fleet); // scopes may reach other nodes now
+    fleet_dirty(intake->fleet); // operator scopes may now cover different nodes
     return 0;
 }
 
-// Before the record itself is written: who loses power in between hears of it again.
-static void follow_purge(struct intake *intake, const struct record_id *id)
+// Deletes a purged node's ledger records. Runs before the purge record is stored, so that a power loss in
+// between causes the purge to be repeated.
+static void apply_purge(struct intake *intake, const struct record_id *id)
 {
     const struct directory_record *record = directory_find_record(&intake->self->directory, id);
     if (!record || record->kind != ENVELOPE_NODE)
         return;
-    // It may as well be the labels that bring an earlier purge into its signer's scope.
+    // Check the node, not the record: a label change can bring an earlier purge into its signer's scope.
     const struct directory_node *node = directory_find(&intake->self->directory, &record->subject);
     if (!node || !node->is_purged)
         return;
-    const struct effect_write write = {
+    const struct effect_write store_record = {
         .kind = EFFECT_WRITE_PURGE, .class = EFFECT_WRITE_MUST, .signer = record->subject};
-    outbox_write(&intake->self->outbox, &write);
+    outbox_write(&intake->self->outbox, &store_record);
 }
 
-static int take_directory(struct intake *intake, const struct envelope *envelope, enum intake_origin origin,
-                          struct intake_note *note)
+static int add_to_directory(struct intake *intake, const struct envelope *envelope, enum intake_origin origin,
+                            struct intake_result *note)
 {
     int outcome = origin == INTAKE_DISK
                       ? directory_restore(&intake->self->directory, &intake->self->authority, envelope->whole)
@@ -127,7 +129,7 @@ static int take_directory(struct intake *intake, const struct envelope *envelope
     case 0:
         note->id = intake_id(intake, envelope);
         if (origin != INTAKE_DISK)
-            follow_purge(intake, &note->id);
+            apply_purge(intake, &note->id);
         return 0;
     case DIRECTORY_KNOWN:
     case DIRECTORY_OUTDATED:
@@ -143,13 +145,13 @@ static int take_directory(struct intake *intake, const struct envelope *envelope
     }
 }
 
-static int take_table(struct intake *intake, const struct envelope *envelope, enum intake_origin origin,
-                      struct intake_note *note)
+static int add_to_table(struct intake *intake, const struct envelope *envelope, enum intake_origin origin,
+                        struct intake_result *note)
 {
     int outcome;
     if (origin == INTAKE_DISK)
         outcome = table_restore(&intake->self->table, &intake->self->authority, envelope->whole);
-    else if (origin == INTAKE_PERSON)
+    else if (origin == INTAKE_CLIENT)
         outcome = table_submit(&intake->self->table, &intake->self->authority, envelope->whole,
                                intake->self->wall_ms, &note->id);
     else
@@ -169,107 +171,109 @@ static int take_table(struct intake *intake, const struct envelope *envelope, en
                                                                           : INTAKE_REFUSED;
 }
 
-static int take(struct intake *intake, const struct envelope *envelope, enum intake_origin origin,
-                struct intake_note *note)
+static int add_record(struct intake *intake, const struct envelope *envelope, enum intake_origin origin,
+                      struct intake_result *note)
 {
-    // Whatever date it bears. Peers may bring what was made in time and was long on its way.
-    if (origin == INTAKE_PERSON &&
-        permission_has_ended(&intake->self->authority, &envelope->signer, intake->self->wall_ms))
-        return refuse(note, permission_text(PERMISSION_ENDED));
+    // Reject a client's record from an expired key whatever its date. Peers may still deliver records that
+    // were signed in time.
+    if (origin == INTAKE_CLIENT &&
+        permission_has_expired(&intake->self->authority, &envelope->signer, intake->self->wall_ms))
+        return refuse(note, permission_text(PERMISSION_EXPIRED));
     switch (envelope->kind) {
     case ENVELOPE_GENESIS:
         if (origin != INTAKE_DISK)
-            return INTAKE_KNOWN; // everybody pinned it by joining
+            return INTAKE_KNOWN; // every node received the genesis record when it joined
         if (authority_log_init(&intake->self->authority, envelope->whole, &intake->self->fleet))
-            return refuse(note, "it is the genesis of another fleet");
+            return refuse(note, "the genesis record belongs to another fleet");
         return 0;
     case ENVELOPE_AUTHORITY:
-        return take_authority(intake, envelope, note);
+        return add_authority(intake, envelope, note);
     case ENVELOPE_INVITE:
     case ENVELOPE_ADMISSION:
     case ENVELOPE_KEYS:
     case ENVELOPE_NODE:
-        return take_directory(intake, envelope, origin, note);
+        return add_to_directory(intake, envelope, origin, note);
     case ENVELOPE_DEFINITION:
     case ENVELOPE_PAUSE:
     case ENVELOPE_DELETE:
     case ENVELOPE_ORDER:
-        return take_table(intake, envelope, origin, note);
+        return add_to_table(intake, envelope, origin, note);
     case ENVELOPE_EVENT:
-        return emissions_take(intake->causes, envelope->whole, origin, note);
+        return emissions_add(intake->causes, envelope->whole, origin, note);
     default:
-        return refuse(note, "records of its kind are not taken here");
+        return refuse(note, "this kind of record is not accepted here");
     }
 }
 
 int intake_record(struct intake *intake, struct bytes bytes, enum intake_origin origin,
-                  struct intake_note *ret_note)
+                  struct intake_result *ret_note)
 {
     struct envelope envelope;
-    *ret_note = (struct intake_note){.text = ""};
+    *ret_note = (struct intake_result){.text = ""};
     int malformed = envelope_parse(bytes, &envelope);
     int outcome = malformed ? refuse(ret_note, envelope_outcome_text(malformed))
-                            : take(intake, &envelope, origin, ret_note);
+                            : add_record(intake, &envelope, origin, ret_note);
     if (outcome == INTAKE_REFUSED)
         intake->self->rejected++;
     if (outcome || origin == INTAKE_DISK)
         return outcome;
-    ret_note->ticket = write(intake, &envelope, origin, ret_note);
-    if (concerns_runner(envelope.kind) && !may_be_asked_for(intake, &envelope, &ret_note->id))
+    ret_note->ticket = store_record(intake, &envelope, origin, ret_note);
+    if (concerns_runner(envelope.kind) && !is_fetched_on_demand(intake, &envelope, &ret_note->id))
         runner_feed_bytes(intake->self, bytes);
     if (envelope.kind == ENVELOPE_AUTHORITY)
-        runner_feed_stops(intake->self); // a revocation may have voided what stood above them
+        // A revocation may have voided the records that superseded pauses and deletions
+        runner_feed_stops(intake->self);
     return 0;
 }
 
-static void drop(struct intake *intake, const struct hash *id, uint64_t stamp)
+static void drop_record(struct intake *intake, const struct hash *id, uint64_t stamp)
 {
-    const struct effect_write write = {
+    const struct effect_write store_record = {
         .kind = EFFECT_WRITE_RECORD_DROP, .class = EFFECT_WRITE_MUST, .record = *id, .stamp = stamp};
-    outbox_write(&intake->self->outbox, &write);
+    outbox_write(&intake->self->outbox, &store_record);
 }
 
-void intake_follow(struct intake *intake)
+void intake_apply_changes(struct intake *intake)
 {
     struct table_job *job;
-    while ((job = table_take_changed_job(&intake->self->table)))
-        jobs_follow(intake, job);
+    while ((job = table_pop_changed_job(&intake->self->table)))
+        jobs_update(intake, job);
     const struct table_order *order;
-    while ((order = table_take_changed_order(&intake->self->table)))
-        orders_follow(intake->schedule, order);
-    for (struct reconcile_item dropped; table_take_dropped(&intake->self->table, &dropped);)
-        drop(intake, &dropped.id, dropped.stamp);
-    for (struct record_id dropped; directory_take_dropped(&intake->self->directory, &dropped);)
-        drop(intake, &dropped.hash, 0);
+    while ((order = table_pop_changed_order(&intake->self->table)))
+        orders_execute(intake->schedule, order);
+    for (struct reconcile_item dropped; table_pop_dropped(&intake->self->table, &dropped);)
+        drop_record(intake, &dropped.id, dropped.stamp);
+    for (struct record_id dropped; directory_pop_dropped(&intake->self->directory, &dropped);)
+        drop_record(intake, &dropped.hash, 0);
 }
 
 static int retry(struct intake *intake, const struct sync_waiting *waiting)
 {
     struct bytes bytes = buffer_view(&waiting->envelope);
-    struct intake_note note;
+    struct intake_result note;
     struct gossip_record record = {
         .from = waiting->from, .is_repair = waiting->is_listed, .vouched_ms = GOSSIP_NOT_VOUCHED};
-    if (sync_is_about_members(bytes))
-        return fleet_take_record(intake->fleet, bytes, &record) ? INTAKE_KNOWN : INTAKE_SIGNER_UNKNOWN;
+    if (sync_is_membership(bytes))
+        return fleet_add_record(intake->fleet, bytes, &record) ? INTAKE_KNOWN : INTAKE_SIGNER_UNKNOWN;
     int outcome = intake_record(intake, bytes, INTAKE_PEER, &note);
     if (outcome == 0 && intake->self->is_loaded)
         fleet_spread(intake->fleet, &note.id, bytes, &waiting->from);
     return outcome;
 }
 
-// Repeats while that helps.
+// Repeats until a pass makes no progress.
 void intake_retry(struct intake *intake)
 {
     struct sync *sync = &intake->net->sync;
     if (sync->is_retrying)
         return;
     sync->is_retrying = true;
-    bool helped = sync->waiting_count > 0;
-    while (helped) {
-        helped = false;
+    bool has_progress = sync->waiting_count > 0;
+    while (has_progress) {
+        has_progress = false;
         for (size_t i = 0; i < sync->waiting_count;) {
             int outcome = retry(intake, &sync->waiting[i]);
-            helped |= outcome == 0;
+            has_progress |= outcome == 0;
             if (outcome == INTAKE_SIGNER_UNKNOWN)
                 i++;
             else
@@ -277,45 +281,45 @@ void intake_retry(struct intake *intake)
         }
     }
     sync->is_retrying = false;
-    intake_follow(intake);
+    intake_apply_changes(intake);
 }
 
-// --- from peers ---
+// --- records from peers ---
 
-// 0: it is new here, and what follows from it is still to be done.
-static int take_of_peer(struct intake *intake, const struct node_id *from, struct bytes envelope,
-                        bool is_news)
+// Ingests a peer's record. Returns 0 if it is new, in which case the caller must apply the changes.
+static int add_from_peer(struct intake *intake, const struct node_id *from, struct bytes envelope,
+                         bool should_gossip)
 {
-    struct intake_note note;
+    struct intake_result note;
     int outcome = intake_record(intake, envelope, INTAKE_PEER, &note);
-    if (outcome == 0 && is_news)
+    if (outcome == 0 && should_gossip)
         fleet_spread(intake->fleet, &note.id, envelope, from);
     if (outcome == INTAKE_SIGNER_UNKNOWN)
         sync_wait(intake->net, from, envelope);
     return outcome;
 }
 
-static void follow(struct intake *intake)
+static void apply_and_retry(struct intake *intake)
 {
-    intake_follow(intake);
+    intake_apply_changes(intake);
     intake_retry(intake);
 }
 
 void intake_peer_record(struct intake *intake, const struct node_id *from, struct bytes envelope)
 {
-    if (take_of_peer(intake, from, envelope, true) == 0)
-        follow(intake);
+    if (add_from_peer(intake, from, envelope, true) == 0)
+        apply_and_retry(intake);
 }
 
-// A stranger shows who it is and who let it in, nothing else. Nobody is let in by an operator whose term has
-// ended, whatever date the record bears; who came in time is known to the members it came by.
+// Returns true if an unknown peer may submit this record as proof of membership. Admissions by an expired
+// operator key are rejected whatever their date; timely ones arrive through existing members.
 static bool is_introduction(const struct intake *intake, struct bytes record)
 {
     struct envelope envelope;
     if (envelope_parse(record, &envelope))
         return false;
     if (envelope.kind == ENVELOPE_NODE)
-        return !permission_has_ended(&intake->self->authority, &envelope.signer, intake->self->wall_ms);
+        return !permission_has_expired(&intake->self->authority, &envelope.signer, intake->self->wall_ms);
     return envelope.kind == ENVELOPE_AUTHORITY || envelope.kind == ENVELOPE_INVITE ||
            envelope.kind == ENVELOPE_ADMISSION || envelope.kind == ENVELOPE_KEYS;
 }
@@ -324,30 +328,30 @@ void intake_peer_introduction(struct intake *intake, struct bytes payload)
 {
     CLEANUP(arena_deinit) struct arena arena = {0};
     struct message_list list;
-    const struct node_id nobody = {{0}};
+    const struct node_id no_node = {{0}};
     if (!message_list_decode(payload, &arena, &list))
         for (size_t i = 0; i < list.count; i++) {
             if (is_introduction(intake, list.items[i]))
-                intake_peer_record(intake, &nobody, list.items[i]);
+                intake_peer_record(intake, &no_node, list.items[i]);
             else
                 intake->self->rejected++;
         }
 }
 
-// What a node that has just started is told at once it alone did not know: a hundred that start together
-// would tell each other the whole directory a dozen times.
+// Records are gossiped onward only after this node's table has matched a peer's once. Otherwise 100 nodes
+// starting together would resend the whole directory a dozen times.
 bool intake_peer_list(struct intake *intake, const struct node_id *from, struct bytes body)
 {
-    bool is_news = gossip_was_equal(intake->fleet->gossip, GOSSIP_TABLE), has_new = false;
+    bool should_gossip = gossip_was_equal(intake->fleet->gossip, GOSSIP_TABLE), has_new = false;
     CLEANUP(arena_deinit) struct arena arena = {0};
     struct message_list list;
     bool is_well_formed = message_list_decode(body, &arena, &list) == 0;
     size_t before = intake->self->table.records.count;
     for (size_t i = 0; is_well_formed && i < list.count; i++)
-        has_new |= take_of_peer(intake, from, list.items[i], is_news) == 0;
+        has_new |= add_from_peer(intake, from, list.items[i], should_gossip) == 0;
     if (intake->self->table.records.count >= before + SYNC_BULK_COUNT)
-        sync_fed(intake->net, from, is_news);
+        sync_on_bulk(intake->net, from, should_gossip);
     if (has_new)
-        follow(intake);
+        apply_and_retry(intake);
     return is_well_formed;
 }

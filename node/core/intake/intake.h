@@ -1,8 +1,9 @@
-// intake.h - where every signed record enters, from the disk, a person or a peer, and what follows.
+// intake.h - the entry point for signed records from the disk, a local client or a peer.
 //
-// One record: into the authority log, the directory or the table, which verify and judge it; then to
-// the disk, to the runner (which verifies it again for itself), and to the jobs it changes (jobs_follow.h).
-// Records of the ledger come in by ledger_receive.h, what members say of themselves by membership/fleet.h.
+// A record first goes to the authority log, the directory or the job table, which verifies it. It is then
+// written to disk, sent to the runner (which verifies it again), and applied to the jobs that it affects
+// (jobs_update.h). Ledger records enter through ledger_receive.h, and membership records through
+// membership/fleet.h.
 #ifndef NODE_CORE_INTAKE_INTAKE_H
 #define NODE_CORE_INTAKE_INTAKE_H
 
@@ -22,25 +23,28 @@ struct intake {
     struct runs *runs;
     struct schedule *schedule;
     struct takeovers *takeovers;
-    struct past past;
-    struct readout readout;
-    struct ask_question *questions; // owned
-    size_t question_count, question_capacity;
+    struct past retired;
+    struct readout report;
+    struct ask_incoming *queries; // owned
+    size_t query_count, query_capacity;
 };
 
-// 0: taken and new; else one of intake_outcome, and *ret_note says why.
+// Ingests one record. Returns 0 if it is new and accepted; otherwise an intake_outcome, with the reason in
+// *ret_note.
 int intake_record(struct intake *intake, struct bytes envelope, enum intake_origin origin,
-                  struct intake_note *ret_note);
-// Lets jobs, orders and the disk follow what changed. Called after a batch of records.
-void intake_follow(struct intake *intake);
-// Something new came in: perhaps it is what a record rests on that had to wait (transport/sync.h). Follows.
+                  struct intake_result *ret_note);
+// Applies table changes to jobs and run requests, and deletes dropped records from disk. Call after a batch
+// of records.
+void intake_apply_changes(struct intake *intake);
+// Retries records that were waiting for a missing dependency (transport/sync.h), then calls
+// intake_apply_changes.
 void intake_retry(struct intake *intake);
 
-// One record about trust, nodes or jobs from a member; new ones are told on.
+// Ingests one authority, node or job record from a peer, and gossips it if it is new.
 void intake_peer_record(struct intake *intake, const struct node_id *from, struct bytes envelope);
-// Many of them: an answer, a repair, or what a member thinks this node lacks. False: malformed.
+// Ingests a list of records from a peer, such as a reply or a repair. Returns false if it is malformed.
 bool intake_peer_list(struct intake *intake, const struct node_id *from, struct bytes body);
-// The records by which somebody who called proves who it is.
+// Ingests the membership proof that an unknown peer presents in its handshake.
 void intake_peer_introduction(struct intake *intake, struct bytes payload);
 
 #endif

@@ -45,15 +45,15 @@
 #include <stdio.h>
 #include <string.h>
 
-// Due times closer than this are claimed in blocks, where they are evenly spaced.
+// Returns the trigger's period if it is short enough for due times to be claimed in blocks, otherwise 0.
 static uint32_t block_step_ms(const struct definition_trigger *trigger)
 {
     bool is_dense = trigger->kind == DEFINITION_EVERY && trigger->period_ms < COALESCE_PERIOD_MS;
     return is_dense ? (uint32_t)trigger->period_ms : 0;
 }
 
-static void compile(struct job *job, const struct definition *definition, struct trigger_state *slot,
-                    const struct zone *zone)
+static void compile_trigger(struct job *job, const struct definition *definition, struct trigger_state *slot,
+                            const struct zone *zone)
 {
     struct trigger_error error;
     struct definition begun = *definition;
@@ -63,12 +63,13 @@ static void compile(struct job *job, const struct definition *definition, struct
     slot->end_period_ms = trigger->from_end ? (int64_t)trigger->period_ms : 0;
     int outcome = due_open(&begun, slot->trigger, zone, &slot->compiled, &error);
     if (outcome == DUE_NO_CALENDAR)
-        outcome = blackout_open(&begun, zone, &slot->barred, &error);
+        outcome = blackout_open(&begun, zone, &slot->blackout, &error);
     if (outcome == DUE_REFUSED)
         jobs_set_problem(job, reason_make(REASON_TRIGGER_INVALID, slot->trigger + 1u, error.text).packed);
 }
 
-// Compiles every trigger. It waits for its zone, and says so; where that is unknown others own the job.
+// Compiles all triggers of the job. While its zone is loading, that is the job's problem; if the zone is
+// unknown here, other nodes own the job.
 static void compile_all(struct intake *intake, struct job *job)
 {
     const struct definition *definition = jobs_definition(intake->jobs, job);
@@ -87,7 +88,7 @@ static void compile_all(struct intake *intake, struct job *job)
     }
     job->spec.zone_requested_ms = 0;
     for (size_t i = 0; zone && i < job->trigger_count && !job->problem; i++)
-        compile(job, definition, &job->triggers[i], zone);
+        compile_trigger(job, definition, &job->triggers[i], zone);
 }
 
 static bool is_ahead(const struct intake *intake, uint64_t since)
@@ -95,15 +96,16 @@ static bool is_ahead(const struct intake *intake, uint64_t since)
     return stamp_wall_ms(since) > intake->self->wall_ms + CLOCK_AHEAD_MS;
 }
 
-// Nobody signs for a time that is far ahead: that clock was wrong, if ours is right.
-static uint64_t begins(const struct intake *intake, uint64_t signed_since)
+// Returns the schedule's start stamp. If this clock is confirmed, a stamp far in the future came from a wrong
+// clock and is replaced by now.
+static uint64_t effective_since(const struct intake *intake, uint64_t signed_since)
 {
     bool is_sure = intake->self->is_ready && intake->self->clock.followed_ms;
     return is_sure && is_ahead(intake, signed_since) ? stamp_of_wall_ms(intake->self->wall_ms) : signed_since;
 }
 
-// Where each node has due times of its own, it has none from before it joined. That date is by the clock of
-// who let it in, so one that lies ahead counts for nothing.
+// Returns this node's join time for a per-node job, which has no earlier due times here; otherwise 0. A
+// future join time came from a wrong clock and is ignored.
 static int64_t own_begin_ms(const struct intake *intake, const struct job *job)
 {
     const struct directory_node *self = directory_find(&intake->self->directory, &intake->self->id);
@@ -111,8 +113,8 @@ static int64_t own_begin_ms(const struct intake *intake, const struct job *job)
     return joined_ms > intake->self->wall_ms + CLOCK_AHEAD_MS ? 0 : MIN_OF(joined_ms, intake->self->wall_ms);
 }
 
-// New slots for a new schedule version: it yields only due times after its `since`. While the disk is read,
-// nobody can tell yet whether one that lies ahead is right: what is decided is what the disk says.
+// Recreates the trigger states for a new schedule version, with cursors at its `since`. During loading a
+// future `since` cannot be verified, so the stored cursors decide.
 static void slots_rebuild(const struct intake *intake, struct job *job, const struct definition *definition)
 {
     int64_t decided_ms =
@@ -128,7 +130,8 @@ static void slots_rebuild(const struct intake *intake, struct job *job, const st
     }
 }
 
-// What happens has no number that everybody knows, so nobody could tell which ones come first.
+// Returns true if `count` is set without a calendar trigger. Events have no fleet-wide order, so they cannot
+// be counted.
 static bool cannot_be_counted(const struct definition *definition)
 {
     return definition->due_count && !due_count_calendars(definition);
@@ -142,7 +145,7 @@ static bool is_postdated(const struct intake *intake, const struct job *job)
 
 static bool is_outside_term(const struct intake *intake, const struct job *job)
 {
-    return permission_has_ended(&intake->self->authority, &job->spec.signer, intake->self->wall_ms) ||
+    return permission_has_expired(&intake->self->authority, &job->spec.signer, intake->self->wall_ms) ||
            is_postdated(intake, job);
 }
 
@@ -151,8 +154,9 @@ static void deny(struct job *job, const char *cause)
     jobs_set_problem(job, reason_make(REASON_JOB_DENIED, cause).packed);
 }
 
-// A revoked signer, or one whose term is over: what runs no more, and what to do about it.
-static void judge_signer(const struct intake *intake, struct job *job)
+// Sets the job's problem to the reason why its signer is not authorized: revoked, out of scope, postdated or
+// expired.
+static void deny_signer(const struct intake *intake, struct job *job)
 {
     const struct authority_log_operator *signer =
         authority_log_find_operator(&intake->self->authority, &job->spec.signer);
@@ -167,14 +171,14 @@ static void judge_signer(const struct intake *intake, struct job *job)
                       .packed);
 }
 
-// What keeps a job from running anywhere, whoever owns it.
-static void judge(const struct intake *intake, struct job *job)
+// Checks for problems that prevent the job from running on any node, and sets `is_denied` accordingly.
+static void check_runnable(const struct intake *intake, struct job *job)
 {
     const struct definition *definition = jobs_definition(intake->jobs, job);
     job->spec.is_denied = true;
     job->spec.is_signer_expired = is_outside_term(intake, job);
     if (!table_job_is_runnable(job->row) || job->spec.is_signer_expired)
-        judge_signer(intake, job);
+        deny_signer(intake, job);
     else if (definition_find_unmet_need(definition))
         deny(job, reason_make(REASON_FEATURE_UNSUPPORTED, definition_find_unmet_need(definition)).packed);
     else if (cannot_be_counted(definition))
@@ -194,19 +198,19 @@ static bool needs_clock(const struct definition *definition)
     return needs;
 }
 
-// Who comes after others is known in cause/ends.h, who waits for news in cause/health.h.
-static void follow_ends(struct intake *intake, struct job *job, const struct definition *definition)
+// Updates the indexes of dependent jobs (cause/ends.h) and alert subscribers (cause/health.h).
+static void update_dependencies(struct intake *intake, struct job *job, const struct definition *definition)
 {
-    bool follows = definition && due_count_kind(definition, DEFINITION_AFTER);
-    intake->causes->ends.is_stale |= follows || job->spec.has_dependencies;
-    job->spec.has_dependencies = follows;
+    bool has_upstream = definition && due_count_kind(definition, DEFINITION_AFTER);
+    intake->causes->completions.is_stale |= has_upstream || job->spec.has_dependencies;
+    job->spec.has_dependencies = has_upstream;
     job->spec.is_hook = definition && upstream_is_hook(definition);
-    health_follow(intake->causes, job, definition && due_count_kind(definition, DEFINITION_NEWS));
+    health_set_channel(intake->causes, job, definition && due_count_kind(definition, DEFINITION_NEWS));
 }
 
-// Every node owns a job that runs on all, without a take; of any other there is one owner. Neither tenure is
-// good for the other kind.
-static void follow_spread(struct intake *intake, struct job *job, const struct definition *definition)
+// Drops ownership if the job switches between per-node and single-owner, since the ownership state of one is
+// invalid for the other.
+static void update_spread(struct intake *intake, struct job *job, const struct definition *definition)
 {
     if (!job->row || job->spec.is_per_node == (definition->spread == DEFINITION_SPREAD_ALL))
         return;
@@ -214,7 +218,7 @@ static void follow_spread(struct intake *intake, struct job *job, const struct d
     takeover_drop(intake->takeovers, job);
 }
 
-static void follow_definition(struct intake *intake, struct job *job, struct table_job *row)
+static void apply_definition(struct intake *intake, struct job *job, struct table_job *row)
 {
     const struct definition *definition = table_definition(&intake->self->table, row);
     bool is_new_life = job->life != row->life;
@@ -224,7 +228,7 @@ static void follow_definition(struct intake *intake, struct job *job, struct tab
     bool was_anywhere = job->spec.runs_anywhere;
     if (is_new_life) {
         coalesce_write_job(intake->runs, job->name);
-        known_deinit(&job->known);
+        known_deinit(&job->attempts);
         jobs_clear_pending(intake->jobs, job);
         ledger_writer_reset_job(job);
         triggers_reset_job(job);
@@ -233,15 +237,15 @@ static void follow_definition(struct intake *intake, struct job *job, struct tab
         runs_recount(intake->runs, job);
         takeover_remember(intake->takeovers, job);
     }
-    follow_spread(intake, job, definition);
-    if (is_new) // what waits comes again, with the priority and the demand that it has now
+    update_spread(intake, job, definition);
+    if (is_new) // queued runs re-enter with the new priority and resource demand
         jobs_leave_queue_all(intake->jobs, job);
     job->row = row;
     job->spec.definition_id = row->active->id.hash;
     job->spec.signer = table_record_signer(row->active);
     job->spec.schedule_version = definition->schedule_version;
     job->spec.has_event_trigger = due_count_calendars(definition) < definition->trigger_count;
-    follow_ends(intake, job, definition);
+    update_dependencies(intake, job, definition);
     job->spec.needs_clock = needs_clock(definition);
     job->spec.zone_tag = jobs_zone_tag(definition);
     job->spec.max_clock_error_ms = definition->max_clock_error_ms;
@@ -251,36 +255,37 @@ static void follow_definition(struct intake *intake, struct job *job, struct tab
     job->spec.runs_anywhere = !definition_chooses_nodes(definition) && !definition->demand.count;
     if (is_new_schedule) {
         job->spec.signed_since = definition->since;
-        job->spec.since = begins(intake, definition->since);
+        job->spec.since = effective_since(intake, definition->since);
         slots_rebuild(intake, job, definition);
     }
-    if (is_new || job->spec.is_denied) // the problem of a job that was denied may be gone
+    if (is_new || job->spec.is_denied) // the cause of a denial may be gone
         compile_all(intake, job);
-    judge(intake, job);
+    check_runnable(intake, job);
     if (is_new_life || (is_new && !(was_anywhere && job->spec.runs_anywhere)))
-        anti_entropy_look_again(intake->ledger);
+        anti_entropy_recheck(intake->ledger);
 }
 
-static void follow_deletion(struct intake *intake, struct job *job)
+static void apply_deletion(struct intake *intake, struct job *job)
 {
     job->row = NULL;
     takeover_forget(intake->takeovers, job);
-    follow_ends(intake, job, NULL);
+    update_dependencies(intake, job, NULL);
     coalesce_write_job(intake->runs, job->name);
     jobs_free_triggers(job);
     schedule_abandon(intake->schedule, job, REASON_CONST(JOB_DELETED));
     tenure_end(&job->tenure);
     schedule_job(intake->schedule, job);
-    jobs_forget_if_gone(intake->jobs, job);
+    jobs_free_if_deleted(intake->jobs, job);
 }
 
-// When the schedule that the job has here came to its end; INT64_MAX: it goes on.
+// Returns when the job's current schedule ended according to `row`: INT64_MAX if it continues, INT64_MIN if
+// the time is unknown.
 static int64_t schedule_end_ms(const struct intake *intake, const struct job *job, struct table_job *row)
 {
     if (row->active && row->life == job->life) {
         const struct definition *definition = table_definition(&intake->self->table, row);
-        bool goes_on = definition->schedule_version == job->spec.schedule_version;
-        return goes_on ? INT64_MAX : MIN_OF(stamp_wall_ms(definition->since), intake->self->wall_ms);
+        bool is_same = definition->schedule_version == job->spec.schedule_version;
+        return is_same ? INT64_MAX : MIN_OF(stamp_wall_ms(definition->since), intake->self->wall_ms);
     }
     for (const struct table_record *record = NULL; (record = table_job_next_record(row, record));)
         if (record->kind == TABLE_RECORD_DELETE && record->life == job->life + 1)
@@ -288,13 +293,13 @@ static int64_t schedule_end_ms(const struct intake *intake, const struct job *jo
     return INT64_MIN;
 }
 
-void jobs_follow(struct intake *intake, struct table_job *row)
+void jobs_update(struct intake *intake, struct table_job *row)
 {
     struct table_job_key key = table_job_get_key(row);
     char name[NAME_JOB_ROOM];
     name_join_job(key.namespace_name, key.name, name);
     watch_job(&intake->answers->watch, name);
-    past_follow(intake, row, jobs_find(intake->jobs, name));
+    past_update(intake, row, jobs_find(intake->jobs, name));
     struct job *job = row->active ? jobs_get(intake->jobs, name) : jobs_find(intake->jobs, name);
     if (!job)
         return;
@@ -302,22 +307,22 @@ void jobs_follow(struct intake *intake, struct table_job *row)
     if (end_ms != INT64_MAX)
         stall_end(intake->schedule, job, end_ms);
     if (!row->active) {
-        follow_deletion(intake, job);
+        apply_deletion(intake, job);
         return;
     }
-    follow_definition(intake, job, row);
-    strays_follow(intake->schedule, job);
+    apply_definition(intake, job, row);
+    strays_on_job(intake->schedule, job);
     job->spec.is_paused = table_job_is_paused(row, intake->self->wall_ms);
-    stall_follow(intake->schedule, job);
-    triggers_offer(intake->schedule, job);
+    stall_update(intake->schedule, job);
+    triggers_watch_files(intake->schedule, job);
     if (intake->self->is_ready)
-        owner_job(intake->jobs, job);
+        owner_enqueue(intake->jobs, job);
 }
 
 void jobs_tick(struct intake *intake, struct job *job)
 {
     if (job->row && job->spec.is_signer_expired != is_outside_term(intake, job))
-        jobs_follow(intake, job->row);
+        jobs_update(intake, job->row);
 }
 
 static void begin_at(struct intake *intake, struct job *job, uint64_t since)
@@ -331,21 +336,21 @@ static void begin_at(struct intake *intake, struct job *job, uint64_t since)
     }
     job->spec.since = since;
     compile_all(intake, job);
-    judge(intake, job);
-    stall_follow(intake->schedule, job);
+    check_runnable(intake, job);
+    stall_update(intake->schedule, job);
     schedule_job(intake->schedule, job);
 }
 
-void jobs_follow_time(struct intake *intake)
+void jobs_on_time_jump(struct intake *intake)
 {
     for (size_t i = 0; i < intake->jobs->count; i++) {
         struct job *job = intake->jobs->items[i];
         if (!job->row)
             continue;
-        known_correct(&job->known, intake->self->wall_ms);
+        known_clamp_times(&job->attempts, intake->self->wall_ms);
         bool is_early = job->spec.since != job->spec.signed_since;
         if (is_early != is_ahead(intake, job->spec.signed_since))
-            begin_at(intake, job, begins(intake, job->spec.signed_since));
+            begin_at(intake, job, effective_since(intake, job->spec.signed_since));
         else
             schedule_job(intake->schedule, job);
     }
@@ -361,21 +366,21 @@ static void recompile_zone(struct intake *intake, const char *zone)
         if (!definition || strcmp(definition->zone, zone) != 0)
             continue;
         compile_all(intake, job);
-        judge(intake, job);
-        stall_follow(intake->schedule, job);
+        check_runnable(intake, job);
+        stall_update(intake->schedule, job);
         if (intake->self->is_ready)
-            owner_job(intake->jobs, job);
+            owner_enqueue(intake->jobs, job);
     }
 }
 
-// "# version 2026a", and what may follow.
-static void take_version(struct intake *intake, struct bytes line)
+// Parses the zone database version from a line such as "# version 2026a", and announces a change.
+static void set_zone_version(struct intake *intake, struct bytes line)
 {
     static const char before[] = "# version ";
     const size_t skipped = sizeof before - 1;
     char version[MEMBER_ZONE_DATA_ROOM] = "";
-    bool is_one = line.size > skipped && memcmp(line.data, before, skipped) == 0;
-    for (size_t i = skipped; is_one && i < line.size && i - skipped < sizeof version - 1; i++) {
+    bool has_prefix = line.size > skipped && memcmp(line.data, before, skipped) == 0;
+    for (size_t i = skipped; has_prefix && i < line.size && i - skipped < sizeof version - 1; i++) {
         char c = (char)line.data[i];
         if (!((c >= '0' && c <= '9') || (c >= 'a' && c <= 'z') || c == '-' || c == '.'))
             break;
@@ -388,8 +393,8 @@ static void take_version(struct intake *intake, struct bytes line)
     fleet_dirty(intake->fleet);
 }
 
-// What others are told of the zones that this machine does not know.
-static void tell_others(struct intake *intake)
+// Updates and announces the list of time zones that this machine lacks.
+static void announce_zones(struct intake *intake)
 {
     struct zones *zones = &intake->self->zones;
     struct member_zones known = {0};
@@ -409,10 +414,10 @@ static void tell_others(struct intake *intake)
     fleet_dirty(intake->fleet);
 }
 
-void jobs_follow_zone(struct intake *intake, const struct frame *frame)
+void jobs_on_zone(struct intake *intake, const struct frame *frame)
 {
     if (strcmp(frame->zone, FRAME_ZONE_VERSION) == 0) {
-        take_version(intake, frame->data);
+        set_zone_version(intake, frame->data);
         return;
     }
     struct zones_item *item = zones_find_item(&intake->self->zones, frame->zone);
@@ -420,7 +425,7 @@ void jobs_follow_zone(struct intake *intake, const struct frame *frame)
         return;
     struct zone *zone = NULL;
     int outcome = frame->data.size ? zone_decode(frame->data, &zone) : 0;
-    struct zone *old = item->zone; // jobs compiled with it are compiled anew before anything asks them
+    struct zone *old = item->zone; // freed after the jobs that use it are recompiled
     item->zone = zone;
     item->problem[0] = 0;
     if (!zone)
@@ -429,7 +434,7 @@ void jobs_follow_zone(struct intake *intake, const struct frame *frame)
                          ? reason_make(REASON_ZONE_INVALID, item->name, zone_outcome_text(outcome))
                          : reason_make(REASON_ZONE_UNKNOWN, item->name))
                         .packed);
-    tell_others(intake);
+    announce_zones(intake);
     recompile_zone(intake, item->name);
     zone_free(old);
 }

@@ -1,13 +1,17 @@
-// learn.h - what claims, results, verdicts and cursors teach a node about its jobs.
+// learn.h - applies ledger records (claims, results, skip records and cursors) to the in-memory state of
+// jobs.
 //
-// One way in for what is on the own disk and for what other nodes send: the same items give the same
-// knowledge whatever their order. Rule 7: what cannot be true now teaches nothing, though it is stored as
-// history: what an expelled node said of what is to come; due times too far ahead of this clock, judged by
-// the last one of a range; claims of what is not due, for others, or without an epoch; more of one signer
-// than a job can have. So a member that lies costs itself its records. What is to come only who holds the job
-// decides: it claims that, and nobody tells how it ended. What others claimed of what was, the owner sees to
-// (schedule/schedule.c). What an expelled node said of the past keeps that from running again, unless it is
-// purged; but it gives no epoch, and no job comes after it.
+// Records from the disk and from peers take the same path, and the outcome does not depend on their order.
+// Rule 7: a record that cannot be true now is stored as history but not applied. That covers:
+// - an expelled node's records about the future;
+// - due times too far ahead of this clock (for a range, its last one);
+// - claims for times that are not due, on behalf of other nodes, or without an epoch;
+// - more attempts from one signer than a job can have.
+//
+// So a malicious member only invalidates its own records. Only the job's owner may claim future due times,
+// and no node may report their results. The owner resolves other nodes' claims for past due times
+// (schedule/schedule.c). An expelled node's past records still prevent reruns unless purged, but they set no
+// epoch and trigger no dependent job.
 #ifndef NODE_CORE_INTAKE_LEARN_H
 #define NODE_CORE_INTAKE_LEARN_H
 
@@ -17,17 +21,17 @@ struct event_row;
 struct intake;
 
 enum {
-    LEARN_UNMEASURED_MS = 2000,        // by which a clock may be ahead that was not compared yet
-    LEARN_OLD_CURSOR_MS = 3600 * 1000, // from then on its epoch does not matter
-    LEARN_OF_ONE_MAX = 2048,      // attempts at one job by one node: a queue and ten minutes of each second
-    LEARN_OF_ONE_FEW = 64,        // the same when there are
-    LEARN_MANY_COUNT = 64 * 1024, // of all jobs together
+    LEARN_UNMEASURED_MS = 2000,        // assumed maximum lead of a peer clock that has not been measured yet
+    LEARN_OLD_CURSOR_MS = 3600 * 1000, // the epoch of an older cursor is not checked
+    LEARN_PER_SIGNER_MAX = 2048,  // attempts per job and signer: a full queue plus 10 min at one per second
+    LEARN_PER_SIGNER_LOW = 64,    // the lower limit that applies beyond LEARN_MANY_COUNT
+    LEARN_MANY_COUNT = 64 * 1024, // threshold for the total attempts of all jobs
 };
 
-// A claim, result, verdict or cursor whose signature holds; other rows are ignored.
+// Applies a claim, result, skip record or cursor whose signature has been verified. Other rows are ignored.
 void learn_row(struct intake *intake, const struct event_row *row);
-// It tells of due times that cannot have come yet: whoever wrote it had a wrong clock, and will undo it
-// (self/clock.h). It teaches nothing and is kept by nobody.
-bool learn_is_false(const struct intake *intake, const struct event_row *row);
+// Returns true if the row covers due times that cannot have come yet. Its writer had a wrong clock and will
+// undo it (self/clock.h), so the row is neither applied nor stored.
+bool learn_is_from_future(const struct intake *intake, const struct event_row *row);
 
 #endif

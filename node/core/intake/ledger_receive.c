@@ -42,27 +42,28 @@ bool ledger_receive_read(struct self *self, struct bytes bytes,
     return is_read && items.count > 0;
 }
 
-struct learning {
+struct batch {
     struct intake *intake;
     const struct node_id *from;
     bool is_segment;
-    bool is_true;  // some of it may be
-    bool is_known; // some job of it is, here
+    bool is_plausible; // at least one item is not dated in the future
+    bool is_known;     // at least one item's job is known here
     struct hash id;
     struct node_id signer;
-    int64_t at_ms; // wall: its items speak of times up to then
+    int64_t at_ms; // latest wall time at which an item was written
 };
 
-// What a node wrote before it was expelled stays history.
-static bool is_void(const struct learning *learning)
+// Returns true if the record was written after its signer was revoked. Earlier records remain as history.
+static bool is_void(const struct batch *batch)
 {
     const struct authority_log_revocation *revocation =
-        authority_log_find_revocation(&learning->intake->self->authority, &learning->signer);
-    return revocation && learning->at_ms > stamp_wall_ms(revocation->stamp);
+        authority_log_find_revocation(&batch->intake->self->authority, &batch->signer);
+    return revocation && batch->at_ms > stamp_wall_ms(revocation->stamp);
 }
 
-// A job may have been deleted and added anew a few times by records that are still on their way.
-static bool is_of_table(const struct intake *intake, const struct event_row *row)
+// Returns true if the row's job is in the table. Allows a few newer incarnations, whose definitions may still
+// be in transit.
+static bool is_job_known(const struct intake *intake, const struct event_row *row)
 {
     const uint64_t lives_ahead = 8;
     const struct table_job *job = jobs_row(intake->jobs, row_job(row));
@@ -70,63 +71,62 @@ static bool is_of_table(const struct intake *intake, const struct event_row *row
     return job && life <= job->life + lives_ahead;
 }
 
-// What a copy of this node hands over before its disk is erased is this node's own from then on: where the
-// disk here keeps nothing, it waits in memory for those that do.
-static void pass_on(const struct learning *learning, const struct event_row *row)
+// Queues a clone's record for replication if the local disk has failed. The clone's disk will be erased, so
+// this node is now responsible for the record.
+static void replicate_for_clone(const struct batch *batch, const struct event_row *row)
 {
-    const struct self *self = learning->intake->self;
+    const struct self *self = batch->intake->self;
     const char *job = row_job(row);
-    const struct replication *keep = &learning->intake->ledger->replication;
+    const struct replication *keep = &batch->intake->ledger->replication;
     bool is_new =
-        !row->index && self->storage == EVENT_STORAGE_FAILED && node_id_equal(learning->from, &self->id);
+        !row->index && self->storage == EVENT_STORAGE_FAILED && node_id_equal(batch->from, &self->id);
     for (size_t i = 0; is_new && i < keep->count; i++)
         is_new = !hash_equal(&keep->items[i].id, &row->record);
     if (is_new)
-        replication_record(learning->intake->ledger, &row->record, row->envelope, &job, 1);
+        replication_record(batch->intake->ledger, &row->record, row->envelope, &job, 1);
 }
 
-static void learn_item(void *context, const struct event_row *row)
+static void apply_item(void *context, const struct event_row *row)
 {
-    struct learning *learning = context;
-    learning->id = row->record;
-    learning->signer = row->signer;
-    learning->at_ms = MAX_OF(learning->at_ms, row_written_ms(row));
-    learning->is_segment = row->kind == EVENT_ROW_SEGMENT;
-    learning->is_known |= learning->is_segment || is_of_table(learning->intake, row);
-    learning->is_true |= learning->is_segment || !learn_is_false(learning->intake, row);
-    if (learning->is_segment)
+    struct batch *batch = context;
+    batch->id = row->record;
+    batch->signer = row->signer;
+    batch->at_ms = MAX_OF(batch->at_ms, row_written_ms(row));
+    batch->is_segment = row->kind == EVENT_ROW_SEGMENT;
+    batch->is_known |= batch->is_segment || is_job_known(batch->intake, row);
+    batch->is_plausible |= batch->is_segment || !learn_is_from_future(batch->intake, row);
+    if (batch->is_segment)
         return;
-    learn_row(learning->intake, row);
-    pass_on(learning, row);
-    if (node_id_equal(learning->from, &row->signer))
-        anti_entropy_told(learning->intake->ledger, row_job(row), &row->signer);
+    learn_row(batch->intake, row);
+    replicate_for_clone(batch, row);
+    if (node_id_equal(batch->from, &row->signer))
+        anti_entropy_received(batch->intake->ledger, row_job(row), &row->signer);
     if (row->kind == EVENT_ROW_RESULT || row->kind == EVENT_ROW_VERDICT)
-        provisional_forget(learning->intake->ledger, row);
+        provisional_forget(batch->intake->ledger, row);
 }
 
-// Stores what was read. Returns the ticket of the write.
-static uint64_t store(struct intake *intake, const struct learning *learning, struct bytes envelope)
+// Stores the record and returns the ticket of the write.
+static uint64_t store_record(struct intake *intake, const struct batch *batch, struct bytes envelope)
 {
-    const struct effect_write write = {.kind =
-                                           learning->is_segment ? EFFECT_WRITE_SEGMENT : EFFECT_WRITE_LEDGER,
+    const struct effect_write write = {.kind = batch->is_segment ? EFFECT_WRITE_SEGMENT : EFFECT_WRITE_LEDGER,
                                        .class = EFFECT_WRITE_MUST,
-                                       .is_foreign = !node_id_equal(&learning->signer, &intake->self->id),
-                                       .record = learning->id,
+                                       .is_foreign = !node_id_equal(&batch->signer, &intake->self->id),
+                                       .record = batch->id,
                                        .record_kind = envelope.data[0],
-                                       .signer = learning->signer,
+                                       .signer = batch->signer,
                                        .envelope = envelope};
     return outbox_write(&intake->self->outbox, &write);
 }
 
-// Backpressure: who sends faster than this disk writes is not acknowledged, and offers it again.
-static bool has_room(const struct intake *intake, const struct node_id *from)
+// Backpressure: returns false if the peer has too many unacknowledged records. It will offer the rest again.
+static bool has_capacity(const struct intake *intake, const struct node_id *from)
 {
     const struct replication *keep = &intake->ledger->replication;
     size_t count = 0, size = 0;
     for (size_t i = 0; i < keep->receipt_count; i++) {
-        bool is_its = node_id_equal(&keep->receipts[i].to, from);
-        count += is_its;
-        size += is_its ? keep->receipts[i].size : 0;
+        bool is_from_peer = node_id_equal(&keep->receipts[i].to, from);
+        count += is_from_peer;
+        size += is_from_peer ? keep->receipts[i].size : 0;
     }
     return count < REPLICATION_UNSETTLED_COUNT_MAX && size < REPLICATION_UNSETTLED_SIZE_MAX;
 }
@@ -137,53 +137,55 @@ bool ledger_receive(struct intake *intake, const struct node_id *from, struct by
     struct message_list list;
     struct replication *keep = &intake->ledger->replication;
     bool is_well_formed = message_list_decode(body, &arena, &list) == 0;
-    bool is_kept = intake->self->storage != EVENT_STORAGE_FAILED && has_room(intake, from);
+    bool is_kept = intake->self->storage != EVENT_STORAGE_FAILED && has_capacity(intake, from);
     if (!is_kept)
-        replication_settled(intake->ledger); // what was not stored waits for no write
+        // Send pending acknowledgements now, as no write will trigger them
+        replication_settled(intake->ledger);
     for (size_t i = 0; is_well_formed && i < list.count; i++) {
-        struct learning learning = {.intake = intake, .from = from};
-        if (!ledger_receive_read(intake->self, list.items[i], learn_item, &learning) || is_void(&learning)) {
+        struct batch batch = {.intake = intake, .from = from};
+        if (!ledger_receive_read(intake->self, list.items[i], apply_item, &batch) || is_void(&batch)) {
             intake->self->rejected++;
             continue;
         }
-        if (!is_kept || !learning.is_known) // nobody must count on it: whoever has it offers it again
+        if (!is_kept || !batch.is_known) // not acknowledged, so the sender will offer it again
             continue;
-        const struct replication_receipt receipt = {.to = *from,
-                                                    .id = learning.id,
-                                                    .size = list.items[i].size,
-                                                    .ticket = learning.is_true
-                                                                  ? store(intake, &learning, list.items[i])
-                                                                  : intake->self->settled_ticket};
+        const struct replication_receipt receipt = {
+            .to = *from,
+            .id = batch.id,
+            .size = list.items[i].size,
+            .ticket = batch.is_plausible ? store_record(intake, &batch, list.items[i])
+                                         : intake->self->settled_ticket};
         *APPEND(keep->receipts, keep->receipt_count, keep->receipt_capacity) = receipt;
     }
-    // A copy of this node that stands aside told nobody else.
+    // A passive clone sends its records only to this node, so all peers must be compared again.
     if (is_well_formed && list.count && node_id_equal(from, &intake->self->id))
         anti_entropy_forget(intake->ledger);
     return is_well_formed;
 }
 
-// Only of who says it itself, and one item a record: a range is kept at once.
+// Applies a provisional record. It must come from its signer and cover a single due time; ranges are stored
+// directly.
 static void receive_item(void *context, const struct event_row *row)
 {
-    const struct learning *learning = context;
-    const struct directory_node *node = directory_find(&learning->intake->self->directory, &row->signer);
-    bool is_one = (row->kind == EVENT_ROW_RESULT && row->is.result.count == 1) ||
-                  (row->kind == EVENT_ROW_VERDICT && row->is.verdict.count == 1);
-    if (learn_is_false(learning->intake, row) || !is_one || row->index > 0 ||
-        !node_id_equal(&row->signer, learning->from) || node->is_revoked)
+    const struct batch *batch = context;
+    const struct directory_node *node = directory_find(&batch->intake->self->directory, &row->signer);
+    bool is_single = (row->kind == EVENT_ROW_RESULT && row->is.result.count == 1) ||
+                     (row->kind == EVENT_ROW_VERDICT && row->is.verdict.count == 1);
+    if (learn_is_from_future(batch->intake, row) || !is_single || row->index > 0 ||
+        !node_id_equal(&row->signer, batch->from) || node->is_revoked)
         return;
-    learn_row(learning->intake, row);
-    provisional_add(learning->intake->ledger, row);
+    learn_row(batch->intake, row);
+    provisional_add(batch->intake->ledger, row);
 }
 
 bool ledger_receive_provisional(struct intake *intake, const struct node_id *from, struct bytes body)
 {
     CLEANUP(arena_deinit) struct arena arena = {0};
     struct message_list list;
-    struct learning learning = {.intake = intake, .from = from};
+    struct batch batch = {.intake = intake, .from = from};
     bool is_well_formed = message_list_decode(body, &arena, &list) == 0;
     for (size_t i = 0; is_well_formed && i < list.count; i++)
-        if (!ledger_receive_read(intake->self, list.items[i], receive_item, &learning))
+        if (!ledger_receive_read(intake->self, list.items[i], receive_item, &batch))
             intake->self->rejected++;
     return is_well_formed;
 }

@@ -1,7 +1,8 @@
-// ledger_receive.h - ledger records of other nodes come in: verified, learnt from, stored, acknowledged.
+// ledger_receive.h - receives ledger records from peers: verifies, applies, stores and acknowledges them.
 //
-// A record is acknowledged when it is durable here, so whoever sent it may count on this copy. Where the disk
-// keeps nothing, or no job of the record is known, nothing is said, and it is offered again.
+// A record is acknowledged once it is durable here, so the sender can rely on this replica. If the disk has
+// failed, or none of the record's jobs is known, no acknowledgement is sent and the sender offers the record
+// again.
 #ifndef NODE_CORE_INTAKE_LEDGER_RECEIVE_H
 #define NODE_CORE_INTAKE_LEDGER_RECEIVE_H
 
@@ -12,15 +13,16 @@ struct intake;
 struct node_id;
 struct self;
 
-// Verifies a record, which holds many items of one kind, and calls `each` for every item: as the row that
-// this disk would tell, valid during the call, so what peers send and what was stored teach in the same way.
-// False: not to be believed, or nothing is in it; then `each` was not called.
+// Verifies a record and calls `each` for every item in it. Items are passed as rows, valid during the call,
+// so that received and stored records share one code path. Returns false, without calling `each`, if the
+// record is invalid or empty.
 bool ledger_receive_read(struct self *self, struct bytes envelope,
                          void (*each)(void *context, const struct event_row *row), void *context);
 
-// Messages; false: malformed.
+// Handles MESSAGE_STORE. Returns false if it is malformed.
 bool ledger_receive(struct intake *intake, const struct node_id *from, struct bytes body);
-// Ends that their node holds back for a moment (replication/provisional.h): learnt from, and not stored yet.
+// Handles provisional results (replication/provisional.h), which are applied but not stored yet. Returns
+// false if malformed.
 bool ledger_receive_provisional(struct intake *intake, const struct node_id *from, struct bytes body);
 
 #endif

@@ -35,15 +35,15 @@
 
 #define DAY_MS (24 * 3600 * 1000LL)
 
-struct past_view { // a schedule that is over, as it was
+struct past_view { // a retired schedule, rebuilt from its old definition
     struct past_item *item;
     struct job job;
     struct definition definition;
     struct arena arena;
-    struct due *triggers[LIMIT_TRIGGER_COUNT_MAX]; // owned; NULL: no calendar
+    struct due *triggers[LIMIT_TRIGGER_COUNT_MAX]; // owned; NULL for non-calendar triggers
 };
 
-// --- who settles them ---
+// --- choosing the responsible node ---
 
 static void view_deinit(struct past_view *view)
 {
@@ -52,16 +52,17 @@ static void view_deinit(struct past_view *view)
     arena_deinit(&view->arena);
 }
 
-enum view_outcome { VIEW_GONE = 1, VIEW_WAITS };
+enum view_outcome { VIEW_GONE = 1, VIEW_NEEDS_ZONE };
 
-// Whatever comes of it, to be given to view_deinit. The stand-in for the job lives as long as the view.
+// Rebuilds the schedule. Returns 0 or a view_outcome; call view_deinit in either case. `view->job` is a
+// stand-in, valid as long as the view.
 static int view_init(struct past_view *view, struct intake *intake, struct past_item *item)
 {
     const struct table_record *record = table_find_record(&intake->self->table, &item->definition);
     const char *problem;
     *view = (struct past_view){.item = item};
     if (!record || record->kind != TABLE_RECORD_DEFINITION ||
-        item->until_ms < clock_old_ms(intake->self) - PAST_DAYS * DAY_MS)
+        item->until_ms < clock_aging_ms(intake->self) - PAST_DAYS * DAY_MS)
         return VIEW_GONE;
     table_record_definition(record, &view->arena, &view->definition);
     view->job = (struct job){.name = item->job,
@@ -78,13 +79,14 @@ static int view_init(struct past_view *view, struct intake *intake, struct past_
     for (size_t i = 0; zone && i < item->trigger_count; i++) {
         struct trigger_error error;
         if (due_open(&view->definition, i, zone, &view->triggers[i], &error) == DUE_REFUSED)
-            return VIEW_GONE; // nothing of it was ever due in this build's eyes
+            return VIEW_GONE; // this version cannot compile it, so it has no due times
     }
-    return zone ? 0 : VIEW_WAITS;
+    return zone ? 0 : VIEW_NEEDS_ZONE;
 }
 
-// Who joined after its end was never told of it.
-static void rank_witnesses(struct intake *intake, const struct past_view *view, struct owner_rank *ret_rank)
+// Ranks the nodes for the old definition, excluding peers that joined after the schedule ended and so never
+// knew it.
+static void rank_candidates(struct intake *intake, const struct past_view *view, struct owner_rank *ret_rank)
 {
     AUTO_FREE struct node_id *late = NULL;
     size_t count = 0, capacity = 0;
@@ -95,19 +97,19 @@ static void rank_witnesses(struct intake *intake, const struct past_view *view, 
     owner_rank(intake->jobs, &view->job, late, count, ret_rank);
 }
 
-// Is it for this node to settle it? The first may not know the old definition: then it is for the next. Who
-// has seen a claim that is open sees it through, for the first may know nothing of that.
-static bool is_first(struct intake *intake, const struct past_view *view)
+// Returns true if this node should settle the schedule now. Lower ranks step in after a delay, as the first
+// may lack the old definition. A node that has seen an open claim always proceeds.
+static bool is_responsible(struct intake *intake, const struct past_view *view)
 {
     struct owner_rank rank;
     if (view->job.spec.is_per_node)
         return jobs_runs_on(intake->jobs, &view->job, &intake->self->id);
     if (view->item->has_claims)
         return true;
-    rank_witnesses(intake, view, &rank);
+    rank_candidates(intake, view, &rank);
     for (size_t i = 0; i < rank.count && fleet_is_settled(intake->fleet); i++)
         if (node_id_equal(&rank.nodes[i], &intake->self->id))
-            return intake->self->now_ms >= view->item->noted_ms + i * PAST_NEXT_MS;
+            return intake->self->now_ms >= view->item->added_ms + i * PAST_NEXT_MS;
     return false;
 }
 
@@ -126,14 +128,14 @@ static bool is_done(const struct past_view *view)
         is_closed &= view->item->is_closed[i];
         is_undecided_here |= is_undecided(view, i);
     }
-    // Claims of a life that goes on are its owner's to close (schedule/recovery.h), but for those it never
-    // believed.
+    // If the job still exists, its owner closes open claims (schedule/recovery.h), except those that it never
+    // accepted.
     return !view->item->has_claims && (is_closed || (!view->item->is_deleted && !is_undecided_here));
 }
 
-static void ask(struct intake *intake, struct answer *answer, const struct past_item *item)
+static void send_query(struct intake *intake, struct answer *answer, const struct past_item *item)
 {
-    int64_t since_ms = item->life == PAST_UNHEARD ? item->since_ms : item->until_ms - PAST_OPEN_MS;
+    int64_t since_ms = item->life == PAST_UNKNOWN ? item->since_ms : item->until_ms - PAST_OPEN_MS;
     for (size_t i = 0; i < item->trigger_count; i++)
         since_ms = MIN_OF(since_ms, item->decided_ms[i]);
     struct effect_query query = {.kind = EFFECT_QUERY_DUE,
@@ -144,57 +146,58 @@ static void ask(struct intake *intake, struct answer *answer, const struct past_
     ask_fleet(intake, answer, &query);
 }
 
-// This disk alone first, unless it is about what the disk has forgotten: nearly always it has nothing to add.
-static void begin(struct intake *intake, const struct past_item *item)
+// Starts a query, on the local disk first, which nearly always suffices. Unknown schedules are queried on all
+// nodes at once.
+static void start_query(struct intake *intake, const struct past_item *item)
 {
     const struct control_request request = {
-        .kind = CONTROL_RUNS, .job = item->job, .run = "", .local = item->life != PAST_UNHEARD};
-    intake->past.ask = *item;
-    intake->past.client = UINT64_MAX;
-    ask(intake, answer_new(intake->answers, intake->past.client, &request), item);
+        .kind = CONTROL_RUNS, .job = item->job, .run = "", .local = item->life != PAST_UNKNOWN};
+    intake->retired.queried = *item;
+    intake->retired.client = UINT64_MAX;
+    send_query(intake, answer_new(intake->answers, intake->retired.client, &request), item);
 }
 
-static void look(struct intake *intake, struct past_item *item)
+static void check_item(struct intake *intake, struct past_item *item)
 {
     struct past_view view;
-    item->look_ms = intake->self->now_ms + PAST_AGAIN_MS;
-    if (item->life == PAST_UNHEARD) {
+    item->check_ms = intake->self->now_ms + PAST_RECHECK_MS;
+    if (item->life == PAST_UNKNOWN) {
         if (fleet_is_settled(intake->fleet))
-            begin(intake, item);
+            start_query(intake, item);
         return;
     }
     int outcome = view_init(&view, intake, item);
     if (outcome == VIEW_GONE || (!outcome && is_done(&view)))
-        past_remove(&intake->past, item);
-    else if (!outcome && is_first(intake, &view))
-        begin(intake, item);
+        past_remove(&intake->retired, item);
+    else if (!outcome && is_responsible(intake, &view))
+        start_query(intake, item);
     view_deinit(&view);
 }
 
 void past_tick(struct intake *intake)
 {
-    struct past *past = &intake->past;
+    struct past *past = &intake->retired;
     size_t count = past->count;
-    for (size_t i = 0, looked = 0; i < count && looked < PAST_LOOK_COUNT && !past->client; i++) {
+    for (size_t i = 0, checked = 0; i < count && checked < PAST_CHECK_COUNT && !past->client; i++) {
         struct past_item *item = past->count ? &past->items[past->next++ % past->count] : NULL;
-        if (!item || intake->self->now_ms < item->look_ms)
+        if (!item || intake->self->now_ms < item->check_ms)
             continue;
-        looked++;
-        look(intake, item);
+        checked++;
+        check_item(intake, item);
     }
 }
 
-// --- what they say ---
+// --- processing query results ---
 
-static bool is_of(const struct past_item *item, const struct history_due *due)
+static bool belongs_to(const struct past_item *item, const struct history_due *due)
 {
     return due->life == item->life && strcmp(due->job, item->job) == 0 &&
            due->key.schedule_version == item->schedule_version && due->key.trigger < item->trigger_count &&
            hash_is_zero(&due->key.cause);
 }
 
-// A verdict that reaches into a false time is undone as a whole. This node may be in that time itself, but
-// to say once more that something was missed does no harm.
+// Returns true for a range that extends into a clock jump and will be undone entirely. This clock may be the
+// wrong one, but recording a miss twice is harmless.
 static bool may_be_undone(const struct intake *intake, const struct past_item *item,
                           const struct history_due *due)
 {
@@ -202,20 +205,21 @@ static bool may_be_undone(const struct intake *intake, const struct past_item *i
                                  (due->verdict == LEDGER_MISSED ? item->until_ms : intake->self->wall_ms);
 }
 
-static bool is_known(const struct intake *intake, const struct past_item *item, const struct history_due *due)
+static bool is_usable(const struct intake *intake, const struct past_item *item,
+                      const struct history_due *due)
 {
-    return is_of(item, due) && past_is_mine(intake, item, &due->key.target) &&
+    return belongs_to(item, due) && past_matches_target(intake, item, &due->key.target) &&
            !may_be_undone(intake, item, due);
 }
 
-// Where what is told of follows what was decided, it was decided up to there. The gather is sorted.
-static void learn_gathered(struct intake *intake, const struct past_view *view, const struct answer *answer)
+// Advances the cursors over collected records that directly follow them. The history must be sorted.
+static void advance_cursors(struct intake *intake, const struct past_view *view, const struct answer *answer)
 {
     struct past_item *item = view->item;
     for (size_t i = answer->gather.count; i-- > 0;) {
         const struct history_due *due = &answer->gather.items[i];
         int64_t next_ms;
-        if (!is_known(intake, item, due))
+        if (!is_usable(intake, item, due))
             continue;
         int64_t *decided_ms = &item->decided_ms[due->key.trigger];
         const struct due *trigger = view->triggers[due->key.trigger];
@@ -224,51 +228,54 @@ static void learn_gathered(struct intake *intake, const struct past_view *view, 
     }
 }
 
-// The first due time later than that which somebody tells of; else the end of the schedule.
+// Returns the time just before the first recorded due time after `after`, or the end of the schedule.
 static int64_t next_known_ms(const struct intake *intake, const struct past_view *view,
                              const struct answer *answer, const struct known_key *after)
 {
     for (size_t i = answer->gather.count; i-- > 0;) {
         const struct history_due *due = &answer->gather.items[i];
-        if (is_known(intake, view->item, due) && due->key.trigger == after->trigger &&
+        if (is_usable(intake, view->item, due) && due->key.trigger == after->trigger &&
             due->key.due_ms > after->due_ms)
             return MIN_OF(due->key.due_ms - 1, view->item->until_ms);
     }
     return view->item->until_ms;
 }
 
-// What nobody believed when it was claimed (learn.h) has no owner that would close it.
-static bool is_nobodys(const struct intake *intake, const struct past_item *item,
+// Returns true for a claim that was rejected on arrival (learn.h), which no owner will close.
+static bool is_unowned(const struct intake *intake, const struct past_item *item,
                        const struct history_due *due)
 {
     const struct job *job = jobs_find(intake->jobs, item->job);
-    return is_of(item, due) && past_concerns(intake, &due->key.target) && job && job->life == item->life &&
-           !known_find(&job->known, &due->key);
+    return belongs_to(item, due) && past_concerns(intake, &due->key.target) && job &&
+           job->life == item->life && !known_find(&job->attempts, &due->key);
 }
 
-// With a life all claims of it end, those of the schedules it had before among them.
-static bool is_to_close(const struct intake *intake, const struct past_item *item,
-                        const struct history_due *due)
+// Returns true if this item must close the claim. Deleting a job ends all claims of the incarnation,
+// including those of earlier schedules.
+static bool must_close(const struct intake *intake, const struct past_item *item,
+                       const struct history_due *due)
 {
     bool is_of_life = past_concerns(intake, &due->key.target) && due->life == item->life &&
                       strcmp(due->job, item->job) == 0;
-    return item->is_deleted ? is_of_life : is_nobodys(intake, item, due);
+    return item->is_deleted ? is_of_life : is_unowned(intake, item, due);
 }
 
-enum fate { FATE_SETTLED, FATE_GOES_ON, FATE_GIVEN_UP, FATE_LOST };
+enum fate { FATE_SETTLED, FATE_RUNNING, FATE_ABANDONED, FATE_LOST };
 
-static bool lives(const struct intake *intake, const struct answer *answer, const struct history_run *run)
+static bool is_running(const struct intake *intake, const struct answer *answer,
+                       const struct history_run *run)
 {
     return answer_is_live(answer, &run->run) || runs_has(intake->runs, &run->run);
 }
 
-static bool waits(const struct intake *intake, const struct history_due *due)
+static bool is_waiting(const struct intake *intake, const struct history_due *due)
 {
     const struct job *job = jobs_find(intake->jobs, due->job);
     return job && job->life == due->life && schedule_is_waiting(job, &due->key);
 }
 
-// A claim that is dated far ahead would stay so until then.
+// Returns true if the claim is within its grace period. A claim time far in the future is ignored, or the
+// grace period would last until then.
 static bool is_fresh(const struct intake *intake, const struct history_due *due,
                      const struct history_run *run)
 {
@@ -278,18 +285,19 @@ static bool is_fresh(const struct intake *intake, const struct history_due *due,
     return now_ms < since_ms + PAST_GRACE_MS;
 }
 
-// What became of a due time that was claimed and has neither result nor verdict.
+// Classifies a due time that was claimed but has neither a result nor a skip record.
 static enum fate fate_of(const struct intake *intake, const struct answer *answer,
                          const struct history_due *due)
 {
-    enum fate fate = FATE_GIVEN_UP;
+    enum fate fate = FATE_ABANDONED;
     if (history_status(due) != LEDGER_OPEN || !due->run_count)
         return FATE_SETTLED;
     for (size_t i = 0; i < due->run_count; i++) {
         const struct history_run *run = &due->runs[i];
         bool is_gone = fleet_is_gone(intake->fleet, &run->executor);
-        if (lives(intake, answer, run) || waits(intake, due) || (!is_gone && is_fresh(intake, due, run)))
-            return FATE_GOES_ON;
+        if (is_running(intake, answer, run) || is_waiting(intake, due) ||
+            (!is_gone && is_fresh(intake, due, run)))
+            return FATE_RUNNING;
         if (is_gone && history_time_ms(due) <= intake->self->wall_ms)
             fate = FATE_LOST;
     }
@@ -300,10 +308,10 @@ static void write_verdict(struct intake *intake, const struct past_view *view,
                           const struct ledger_verdict *verdict)
 {
     struct job *job = jobs_find(intake->jobs, view->job.name), stand_in = view->job;
-    ledger_writer_note_verdict(job && job->life == view->job.life ? job : &stand_in, verdict);
+    ledger_writer_apply_skip(job && job->life == view->job.life ? job : &stand_in, verdict);
     ledger_writer_write_verdict(intake->ledger, verdict);
     watch_verdict(&intake->answers->watch, job, verdict);
-    known_deinit(&stand_in.known);
+    known_deinit(&stand_in.attempts);
 }
 
 static void close_claim(struct intake *intake, const struct past_view *view, const struct history_due *due,
@@ -323,32 +331,33 @@ static void close_claim(struct intake *intake, const struct past_view *view, con
     write_verdict(intake, view, &verdict);
 }
 
-// Only this node closes its own claims, and what its disk has forgotten may have run.
-static void close_unheard(struct intake *intake, const struct answer *answer)
+// Closes this node's own open claims under schedules that it no longer knows. Past ones are marked lost,
+// since they may have run.
+static void close_unknown(struct intake *intake, const struct answer *answer)
 {
     const struct job *job = jobs_find(intake->jobs, answer->job);
     for (size_t i = 0; i < answer->gather.count; i++) {
         const struct history_due *due = &answer->gather.items[i];
         if (!node_id_equal(&due->key.target, &intake->self->id) || history_status(due) != LEDGER_OPEN ||
-            !due->run_count || past_is_heard(intake, due->job, due->life, &due->key) ||
-            (job && job->life == due->life && known_find(&job->known, &due->key)) ||
-            lives(intake, answer, &due->runs[due->run_count - 1]))
+            !due->run_count || past_has_definition(intake, due->job, due->life, &due->key) ||
+            (job && job->life == due->life && known_find(&job->attempts, &due->key)) ||
+            is_running(intake, answer, &due->runs[due->run_count - 1]))
             continue;
         const struct past_view view = {.job = {.name = due->job, .life = due->life}};
         close_claim(intake, &view, due,
-                    history_time_ms(due) <= intake->self->wall_ms ? FATE_LOST : FATE_GIVEN_UP);
+                    history_time_ms(due) <= intake->self->wall_ms ? FATE_LOST : FATE_ABANDONED);
     }
 }
 
-// False: some run of it still goes on.
+// Closes abandoned and lost claims. Returns false if a run is still in progress.
 static bool close_claims(struct intake *intake, const struct past_view *view, const struct answer *answer)
 {
     bool is_over = true;
     for (size_t i = 0; i < answer->gather.count; i++) {
         const struct history_due *due = &answer->gather.items[i];
-        enum fate fate = is_to_close(intake, view->item, due) ? fate_of(intake, answer, due) : FATE_SETTLED;
-        is_over &= fate != FATE_GOES_ON;
-        if (fate == FATE_GIVEN_UP || fate == FATE_LOST)
+        enum fate fate = must_close(intake, view->item, due) ? fate_of(intake, answer, due) : FATE_SETTLED;
+        is_over &= fate != FATE_RUNNING;
+        if (fate == FATE_ABANDONED || fate == FATE_LOST)
             close_claim(intake, view, due, fate);
     }
     return is_over;
@@ -358,13 +367,14 @@ static bool has_open_claims(const struct intake *intake, const struct past_item 
                             const struct answer *answer)
 {
     for (size_t i = 0; i < answer->gather.count; i++)
-        if (is_to_close(intake, item, &answer->gather.items[i]) &&
+        if (must_close(intake, item, &answer->gather.items[i]) &&
             fate_of(intake, answer, &answer->gather.items[i]) != FATE_SETTLED)
             return true;
     return false;
 }
 
-// The next stretch of due times that came to nothing for one reason. False: none is left.
+// Writes one skip record for the next range of undecided due times that share a reason. Returns false if none
+// remain.
 static bool settle_stretch(struct intake *intake, const struct past_view *view, const struct answer *answer,
                            size_t trigger)
 {
@@ -391,7 +401,7 @@ static bool settle_stretch(struct intake *intake, const struct past_view *view, 
     }
     verdict.count =
         due_count_between(due, item->decided_ms[trigger], until_ms, UINT32_MAX, &verdict.last_due_ms);
-    assert(verdict.last_due_ms > item->decided_ms[trigger]); // or it would never end
+    assert(verdict.last_due_ms > item->decided_ms[trigger]); // guarantees progress
     verdict.occurrence = jobs_occurrence(&view->job, &key);
     write_verdict(intake, view, &verdict);
     item->decided_ms[trigger] = verdict.last_due_ms;
@@ -407,12 +417,12 @@ static void write_end(struct intake *intake, const struct past_view *view, size_
     ledger_writer_cursor(intake->ledger, &cursor);
 }
 
-// The last due time that anybody tells of, for whichever node.
-static int64_t last_told_ms(const struct past_item *item, const struct answer *answer)
+// Returns the last due time of the schedule that any node has reported, for any target.
+static int64_t last_reported_ms(const struct past_item *item, const struct answer *answer)
 {
     int64_t last_ms = item->since_ms;
     for (size_t i = 0; i < answer->gather.count; i++)
-        if (is_of(item, &answer->gather.items[i]))
+        if (belongs_to(item, &answer->gather.items[i]))
             last_ms = MAX_OF(last_ms, answer->gather.items[i].last_due_ms);
     return MIN_OF(last_ms, item->until_ms);
 }
@@ -420,50 +430,50 @@ static int64_t last_told_ms(const struct past_item *item, const struct answer *a
 static void settle(struct intake *intake, struct past_view *view, struct answer *answer)
 {
     int64_t over_ms = view->item->until_ms;
-    if (view->item->is_end_unheard)
-        view->item->until_ms = last_told_ms(view->item, answer);
+    if (view->item->is_end_unknown)
+        view->item->until_ms = last_reported_ms(view->item, answer);
     for (size_t i = 0; i < view->item->trigger_count; i++)
         while (settle_stretch(intake, view, answer, i))
-            learn_gathered(intake, view, answer);
+            advance_cursors(intake, view, answer);
     view->item->until_ms = over_ms;
     view->item->has_claims = !close_claims(intake, view, answer);
     if (view->item->has_claims)
-        return; // looked at again when its run has ended
+        return; // checked again after the run has ended
     for (size_t i = 0; i < view->item->trigger_count; i++)
         write_end(intake, view, i);
-    past_remove(&intake->past, view->item);
+    past_remove(&intake->retired, view->item);
 }
 
-static bool needs_others(const struct intake *intake, const struct past_view *view,
-                         const struct answer *answer)
+static bool needs_peers(const struct intake *intake, const struct past_view *view,
+                        const struct answer *answer)
 {
     bool needs = view->item->has_claims || has_open_claims(intake, view->item, answer);
     for (size_t i = 0; i < view->item->trigger_count; i++)
         needs |= is_undecided(view, i);
-    return needs && answer->local && (!view->job.spec.is_per_node || view->item->is_end_unheard);
+    return needs && answer->local && (!view->job.spec.is_per_node || view->item->is_end_unknown);
 }
 
 void past_answered(struct intake *intake, struct answer *answer)
 {
-    const struct past_item *asked = &intake->past.ask;
-    struct past_item *item = past_find(&intake->past, asked->job, asked->life, asked->schedule_version);
+    const struct past_item *asked = &intake->retired.queried;
+    struct past_item *item = past_find(&intake->retired, asked->job, asked->life, asked->schedule_version);
     CLEANUP(view_deinit) struct past_view view = {0};
-    bool goes_on = false;
-    if (item && item->life == PAST_UNHEARD) {
-        close_unheard(intake, answer);
-        past_remove(&intake->past, item);
+    bool asks_peers = false;
+    if (item && item->life == PAST_UNKNOWN) {
+        close_unknown(intake, answer);
+        past_remove(&intake->retired, item);
     } else if (item && view_init(&view, intake, item) == 0) {
         history_sort(&answer->gather);
-        learn_gathered(intake, &view, answer);
-        goes_on = needs_others(intake, &view, answer);
-        if (!goes_on && is_first(intake, &view))
+        advance_cursors(intake, &view, answer);
+        asks_peers = needs_peers(intake, &view, answer);
+        if (!asks_peers && is_responsible(intake, &view))
             settle(intake, &view, answer);
     }
-    if (goes_on) {
+    if (asks_peers) {
         answer->local = false;
-        ask(intake, answer, item);
+        send_query(intake, answer, item);
         return;
     }
-    intake->past.client = 0;
+    intake->retired.client = 0;
     answer_end(intake->answers, answer);
 }

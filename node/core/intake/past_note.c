@@ -30,7 +30,7 @@ void past_deinit(struct past *past)
     *past = (struct past){0};
 }
 
-// --- which schedules are over ---
+// --- detecting retired schedules ---
 
 static int compare(const void *element, const void *key)
 {
@@ -56,7 +56,7 @@ void past_remove(struct past *past, struct past_item *item)
     SORTED_REMOVE(past->items, past->count, (size_t)(item - past->items));
 }
 
-// By then it had ended: something of a later life was signed.
+// Returns the time of the earliest record of a later incarnation, an upper bound for the end of this one.
 static int64_t later_life_ms(const struct table_job *row, uint64_t life)
 {
     int64_t later_ms = INT64_MAX;
@@ -66,42 +66,43 @@ static int64_t later_life_ms(const struct table_job *row, uint64_t life)
     return later_ms;
 }
 
-// The end of the last schedule that a life had; INT64_MAX: it goes on, or others see to it.
-static int64_t last_end_ms(const struct table_job *row, uint64_t life, bool is_each, bool *ret_is_unheard)
+// Returns when the incarnation's last schedule ended, or INT64_MAX if it continues or other nodes will settle
+// it.
+static int64_t last_end_ms(const struct table_job *row, uint64_t life, bool is_per_node, bool *ret_is_unknown)
 {
     int64_t end_ms = table_job_deleted_ms(row, life);
-    *ret_is_unheard = is_each && end_ms == INT64_MAX && life < row->life;
-    return *ret_is_unheard ? later_life_ms(row, life) : end_ms;
+    *ret_is_unknown = is_per_node && end_ms == INT64_MAX && life < row->life;
+    return *ret_is_unknown ? later_life_ms(row, life) : end_ms;
 }
 
-// What was decided far beyond the end was so in a false time, by verdicts that are undone with it.
+// Advances the item's cursor. A value far past the schedule's end comes from a clock jump and is ignored.
 static void raise_decided(struct past_item *item, size_t trigger, int64_t decided_ms)
 {
     if (decided_ms - CLOCK_BACK_MS <= item->until_ms)
         item->decided_ms[trigger] = MAX_OF(item->decided_ms[trigger], decided_ms);
 }
 
-static void note(struct intake *intake, const struct past_item *shape, const struct job *job)
+static void add_item(struct intake *intake, const struct past_item *shape, const struct job *job)
 {
-    struct past *past = &intake->past;
+    struct past *past = &intake->retired;
     struct past_item item = *shape;
     bool is_present =
         job && job->row && job->life == item.life && job->spec.schedule_version == item.schedule_version;
     size_t at;
     if (sorted_find(SORTED(past->items, past->count, compare), &item, &at)) {
         past->items[at].until_ms = item.until_ms;
-        past->items[at].is_end_unheard = item.is_end_unheard;
+        past->items[at].is_end_unknown = item.is_end_unknown;
         return;
     }
-    if (item.until_ms < clock_old_ms(intake->self) - PAST_DAYS * DAY_MS)
+    if (item.until_ms < clock_aging_ms(intake->self) - PAST_DAYS * DAY_MS)
         return;
     for (size_t i = 0; i < item.trigger_count; i++) {
         item.decided_ms[i] = item.since_ms;
         if (is_present && i < job->trigger_count)
             raise_decided(&item, i, job->triggers[i].cursor.decided_ms);
     }
-    item.noted_ms = intake->self->now_ms;
-    item.look_ms = intake->self->now_ms + PAST_FIRST_MS;
+    item.added_ms = intake->self->now_ms;
+    item.check_ms = intake->self->now_ms + PAST_FIRST_MS;
     struct past_item *added = SORTED_INSERT(past->items, past->count, past->capacity, at);
     *added = item;
 }
@@ -122,14 +123,15 @@ static bool has_definition(const struct table_job *row, uint64_t life, uint64_t 
     return has;
 }
 
-bool past_is_heard(const struct intake *intake, const char *job, uint64_t life, const struct known_key *key)
+bool past_has_definition(const struct intake *intake, const char *job, uint64_t life,
+                         const struct known_key *key)
 {
     const struct table_job *row = jobs_row(intake->jobs, job);
     return row &&
            has_definition(row, life, key->trigger == OCCURRENCE_ORDER ? ANY_VERSION : key->schedule_version);
 }
 
-// The row has come to a new schedule, or to its end, and the definition before that is not here.
+// Returns true if the row has a new schedule or was deleted, and the preceding definition is missing here.
 static bool has_gap(struct intake *intake, struct table_job *row, const struct job *job)
 {
     uint64_t version = row->active ? table_definition(&intake->self->table, row)->schedule_version : 0;
@@ -137,25 +139,25 @@ static bool has_gap(struct intake *intake, struct table_job *row, const struct j
         return false;
     if (version > 1)
         return !has_definition(row, row->life, version - 1);
-    uint64_t back = row->life % 2 ? 2 : 1; // odd lives exist
+    uint64_t back = row->life % 2 ? 2 : 1; // live incarnations have odd numbers
     return row->life > back && !has_definition(row, row->life - back, ANY_VERSION);
 }
 
-// Who joined after the last change has forgotten nothing.
-static void note_unheard(struct intake *intake, const struct table_job *row, const char *name)
+// Adds an item for the job's unknown schedules, unless this node joined after the job's last change.
+static void add_unknown(struct intake *intake, const struct table_job *row, const char *name)
 {
     const struct directory_node *self = directory_find(&intake->self->directory, &intake->self->id);
-    struct past_item item = {.life = PAST_UNHEARD, .since_ms = self ? directory_node_joined_ms(self) : 0};
+    struct past_item item = {.life = PAST_UNKNOWN, .since_ms = self ? directory_node_joined_ms(self) : 0};
     snprintf(item.job, sizeof item.job, "%s", name);
     for (const struct table_record *record = NULL; (record = table_job_next_record(row, record));)
         item.until_ms = MAX_OF(item.until_ms, stamp_wall_ms(record->stamp));
     if (item.until_ms > item.since_ms)
-        note(intake, &item, NULL);
+        add_item(intake, &item, NULL);
 }
 
-// Records come highest first: of those with one schedule version the first counts, and what lies above it
-// ended it.
-void past_follow(struct intake *intake, struct table_job *row, const struct job *job)
+// Records are visited newest first. The first record of each schedule version counts, and the one before it
+// in this order ended that schedule.
+void past_update(struct intake *intake, struct table_job *row, const struct job *job)
 {
     struct table_job_key key = table_job_get_key(row);
     uint64_t life = 0, version = 0;
@@ -163,7 +165,7 @@ void past_follow(struct intake *intake, struct table_job *row, const struct job 
     struct past_item item = {0};
     name_join_job(key.namespace_name, key.name, item.job);
     if (intake->self->is_ready && has_gap(intake, row, job))
-        note_unheard(intake, row, item.job);
+        add_unknown(intake, row, item.job);
     for (const struct table_record *record = NULL; (record = table_job_next_record(row, record));) {
         CLEANUP(arena_deinit) struct arena arena = {0};
         struct definition definition;
@@ -171,9 +173,9 @@ void past_follow(struct intake *intake, struct table_job *row, const struct job 
             (record == row->active && row->record_count == 1))
             continue;
         table_record_definition(record, &arena, &definition);
-        item.is_each = definition.spread == DEFINITION_SPREAD_ALL;
+        item.is_per_node = definition.spread == DEFINITION_SPREAD_ALL;
         if (record->life != life)
-            until_ms = last_end_ms(row, record->life, item.is_each, &item.is_end_unheard);
+            until_ms = last_end_ms(row, record->life, item.is_per_node, &item.is_end_unknown);
         bool is_known = record->life == life && definition.schedule_version >= version;
         bool is_after_gap = record->life == life && definition.schedule_version + 1 < version;
         life = record->life;
@@ -185,40 +187,42 @@ void past_follow(struct intake *intake, struct table_job *row, const struct job 
             item.since_ms = stamp_wall_ms(definition.since);
             item.until_ms = until_ms;
             item.is_deleted =
-                item.is_end_unheard || (until_ms != INT64_MAX && until_ms == table_job_deleted_ms(row, life));
-            item.is_end_unheard |= is_after_gap;
+                item.is_end_unknown || (until_ms != INT64_MAX && until_ms == table_job_deleted_ms(row, life));
+            item.is_end_unknown |= is_after_gap;
             item.trigger_count = MIN_OF(definition.trigger_count, (size_t)LIMIT_TRIGGER_COUNT_MAX);
             if (until_ms != INT64_MAX)
-                note(intake, &item, job);
+                add_item(intake, &item, job);
             until_ms = MIN_OF(until_ms, item.since_ms);
-            item.is_end_unheard = false; // the versions before ended with the next
+            item.is_end_unknown = false; // earlier versions ended when their successor began
         }
     }
 }
 
-// --- what is known of them ---
+// --- tracking their progress ---
 
 bool past_concerns(const struct intake *intake, const struct node_id *target)
 {
     return node_id_is_zero(target) || node_id_equal(target, &intake->self->id);
 }
 
-// Who claims for any node what each sees to itself has decided nothing.
-bool past_is_mine(const struct intake *intake, const struct past_item *item, const struct node_id *target)
+// A claim for any node does not settle a per-node due time, and vice versa.
+bool past_matches_target(const struct intake *intake, const struct past_item *item,
+                         const struct node_id *target)
 {
-    return past_concerns(intake, target) && node_id_is_zero(target) != item->is_each;
+    return past_concerns(intake, target) && node_id_is_zero(target) != item->is_per_node;
 }
 
-// What a node decided itself follows from what it knew; of others only that all is settled is believed.
-// Single due times prove nothing about those before them.
-void past_learn(struct intake *intake, const struct event_row *row)
+// This node's own cursors are always accepted, a peer's only if it marks the end of the schedule. Individual
+// due times prove nothing about earlier ones.
+void past_apply_cursor(struct intake *intake, const struct event_row *row)
 {
     const struct ledger_cursor *cursor = &row->is.cursor;
     if (row->kind != EVENT_ROW_CURSOR)
         return;
-    struct past_item *item = past_find(&intake->past, cursor->job, cursor->life, cursor->schedule_version);
+    struct past_item *item = past_find(&intake->retired, cursor->job, cursor->life, cursor->schedule_version);
     bool is_own = node_id_equal(&row->signer, &intake->self->id);
-    if (!item || !past_is_mine(intake, item, &cursor->target) || cursor->trigger >= item->trigger_count)
+    if (!item || !past_matches_target(intake, item, &cursor->target) ||
+        cursor->trigger >= item->trigger_count)
         return;
     bool is_end = cursor->decided_ms == item->until_ms;
     if (is_own || is_end)

@@ -13,26 +13,26 @@
 #include <stdlib.h>
 #include <string.h>
 
-// --- the disk ---
+// --- disk usage ---
 
 static bool knows_space(struct intake *intake)
 {
-    struct readout *readout = &intake->readout;
+    struct readout *readout = &intake->report;
     struct self *self = intake->self;
-    if (readout->heard_ms && self->now_ms < readout->heard_ms + READOUT_SPACE_MS)
+    if (readout->received_ms && self->now_ms < readout->received_ms + READOUT_SPACE_MS)
         return true;
     if (!readout->query) {
         readout->query = query_id_new(self, QUERY_METRICS);
-        readout->asked_ms = self->now_ms;
+        readout->queried_ms = self->now_ms;
         outbox_query(&self->outbox,
                      &(struct effect_query){.query = readout->query, .kind = EFFECT_QUERY_SPACE});
     }
-    return self->now_ms >= readout->asked_ms + READOUT_SPACE_LATE_MS;
+    return self->now_ms >= readout->queried_ms + READOUT_SPACE_LATE_MS;
 }
 
 bool readout_row(struct intake *intake, uint64_t query, const struct event_row *row)
 {
-    struct readout *readout = &intake->readout;
+    struct readout *readout = &intake->report;
     if (query != readout->query)
         return false;
     struct reader reader = {.rest = row->is.list};
@@ -44,16 +44,16 @@ bool readout_row(struct intake *intake, uint64_t query, const struct event_row *
 
 bool readout_rows_done(struct intake *intake, uint64_t query)
 {
-    if (query != intake->readout.query)
+    if (query != intake->report.query)
         return false;
-    intake->readout.query = 0;
-    intake->readout.heard_ms = intake->self->now_ms;
+    intake->report.query = 0;
+    intake->report.received_ms = intake->self->now_ms;
     return true;
 }
 
-// --- this node ---
+// --- node metrics ---
 
-static struct control_meter describe(const struct intake *intake)
+static struct control_meter node_metrics(const struct intake *intake)
 {
     const struct self *self = intake->self;
     const struct queue *queue = &intake->jobs->queue;
@@ -71,11 +71,11 @@ static struct control_meter describe(const struct intake *intake)
                                   .members_dead = status.members_dead,
                                   .jobs_owned = owned_count,
                                   .running = (uint32_t)(queue->running_count + queue->frozen_count),
-                                  .waiting = (uint32_t)(queue->waiting_count + queue->shut_out.count),
+                                  .waiting = (uint32_t)(queue->waiting_count + queue->gated.count),
                                   .storage = (enum member_storage)self->storage,
-                                  .storage_bytes = intake->readout.size_bytes,
-                                  .storage_max_bytes = intake->readout.size_max_bytes,
-                                  .disk_free_bytes = intake->readout.free_bytes,
+                                  .storage_bytes = intake->report.size_bytes,
+                                  .storage_max_bytes = intake->report.size_max_bytes,
+                                  .disk_free_bytes = intake->report.free_bytes,
                                   .takeovers = self->meter.takeovers,
                                   .rejected = self->rejected,
                                   .late_counts = self->meter.late_counts,
@@ -88,7 +88,7 @@ static void write_meter(const struct intake *intake, struct buffer *out)
     const struct meter *meter = &intake->self->meter;
     struct control_count outcomes[METER_REASON_COUNT];
     struct control_traffic traffic[METER_CLASS_COUNT];
-    struct control_reply reply = {.kind = CONTROL_REPLY_METER, .text = "", .is.meter = describe(intake)};
+    struct control_reply reply = {.kind = CONTROL_REPLY_METER, .text = "", .is.meter = node_metrics(intake)};
     reply.is.meter.outcomes = outcomes;
     reply.is.meter.traffic = traffic;
     reply.is.meter.traffic_count = METER_CLASS_COUNT;
@@ -102,10 +102,11 @@ static void write_meter(const struct intake *intake, struct buffer *out)
     control_reply_encode(&reply, out);
 }
 
-// --- its jobs ---
+// --- job status ---
 
-// Keepers have promised the job to somebody; that spares a node of a large fleet the ranking of most.
-static bool speaks_for(struct intake *intake, const struct job *job)
+// Returns true if this node reports on the job. Every replica has made a promise, so testing that first
+// avoids ranking most jobs in a large fleet.
+static bool reports_on(struct intake *intake, const struct job *job)
 {
     if (!job->row || (!job->ranking.records_skips && !job->tenure.promised.number))
         return false;
@@ -117,34 +118,35 @@ static bool speaks_for(struct intake *intake, const struct job *job)
 struct walk {
     struct message_health *items; // owned, capacity READOUT_JOB_COUNT
     size_t count;
-    const struct job *passed; // the last of those that are dealt with; NULL: none
-    size_t held_count; // from the first job on that the disk is asked about; for those behind it, it is too
+    const struct job *passed; // last job completed, or NULL if none
+    size_t held_count;        // jobs held back, counting from the first one that awaits a disk read
 };
 
-static void pass(struct intake *intake, struct walk *walk, struct job *job)
+static void visit_job(struct intake *intake, struct walk *walk, struct job *job)
 {
-    bool speaks = speaks_for(intake, job);
-    bool is_read = !speaks || bulletin_recall(intake->schedule, job);
+    bool reports = reports_on(intake, job);
+    bool is_read = !reports || bulletin_load(intake->schedule, job);
     if (!is_read || walk->held_count) {
-        walk->held_count += speaks;
+        walk->held_count += reports;
         return;
     }
-    if (speaks)
+    if (reports)
         walk->items[walk->count++] = health_of(job);
     walk->passed = job;
 }
 
-// False: there are more.
+// Collects one page of jobs following `after`. Returns false if more remain.
 static bool walk_jobs(struct intake *intake, const char *after, struct walk *walk)
 {
-    const uint64_t *scores = &intake->self->effort.scores, most = *scores + OWNER_STEP_SCORES;
+    const uint64_t *scores = &intake->self->effort.scores, budget = *scores + OWNER_STEP_SCORES;
     size_t at = jobs_count_up_to(intake->jobs, after);
-    const size_t end = MIN_OF(at + READOUT_LOOK_COUNT, intake->jobs->count);
-    while (at < end && walk->count < READOUT_JOB_COUNT && walk->held_count < HEALTH_READING_COUNT_MAX &&
-           *scores < most)
-        pass(intake, walk, intake->jobs->items[at++]);
+    const size_t end = MIN_OF(at + READOUT_SCAN_COUNT, intake->jobs->count);
+    while (at < end && walk->count < READOUT_JOB_COUNT && walk->held_count < HEALTH_QUERY_COUNT_MAX &&
+           *scores < budget)
+        visit_job(intake, walk, intake->jobs->items[at++]);
     if (walk->held_count &&
-        walk->count < READOUT_JOB_COUNT / 4) // else it is asked again for each that is read
+        // Discard a tiny page, or each disk read would cause another request
+        walk->count < READOUT_JOB_COUNT / 4)
         *walk = (struct walk){.items = walk->items, .held_count = walk->held_count};
     return at == intake->jobs->count && !walk->held_count;
 }

@@ -1,9 +1,9 @@
-// readout.h - what this node tells of itself and of the jobs whose records it keeps, for metrics.
+// readout.h - builds this node's metrics report: its own metrics and the status of the jobs that it
+// replicates.
 //
-// It is told a page at a time, and nothing is remembered of who asks. Of a job its owner and its keepers all
-// speak (cause/health.h), so its last success is known while it is taken over, or one of them starts anew.
-// What has to be read from the disk is read when the first question comes: a page ends where that is not in
-// yet.
+// The report is paged, and no state is kept per requester. The owner and all replicas report on a job
+// (cause/health.h), so its last success stays known during a takeover or restart. Data on disk is read on the
+// first request; a page ends at the first job whose data has not arrived yet.
 #ifndef NODE_CORE_INTAKE_READOUT_H
 #define NODE_CORE_INTAKE_READOUT_H
 
@@ -13,15 +13,15 @@ struct event_row;
 struct intake;
 
 enum {
-    READOUT_JOB_COUNT = 256,    // told in a page: a message holds them, however long their names are
-    READOUT_LOOK_COUNT = 4096,  // looked at for it
-    READOUT_SPACE_MS = 2000,    // what the disk said of its size is good for so long
-    READOUT_SPACE_LATE_MS = 500 // one that takes longer is not waited for
+    READOUT_JOB_COUNT = 256,    // jobs per page; fits one message even with the longest names
+    READOUT_SCAN_COUNT = 4096,  // jobs examined per page
+    READOUT_SPACE_MS = 2000,    // how long disk usage figures are cached
+    READOUT_SPACE_LATE_MS = 500 // maximum wait for disk usage figures
 };
 
 struct readout {
-    uint64_t query;              // for the space; 0: none is under way
-    uint64_t asked_ms, heard_ms; // monotonic; 0: never
+    uint64_t query;                   // id of the disk usage query in progress, or 0 if none
+    uint64_t queried_ms, received_ms; // monotonic times of the last query and result, or 0
     uint64_t size_bytes, size_max_bytes, free_bytes;
 };
 
@@ -30,7 +30,7 @@ struct readout {
 void readout_page(struct intake *intake, const char *after, struct message_metrics *ret_page);
 void readout_page_deinit(struct message_metrics *page);
 
-// What this disk says. False: the query is another room's.
+// Deliver results from the local disk. Both return false if the query does not belong to this module.
 bool readout_row(struct intake *intake, uint64_t query, const struct event_row *row);
 bool readout_rows_done(struct intake *intake, uint64_t query);
 

@@ -10,7 +10,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-enum { JOINED_MAX = 1000 }; // blackouts that run into each other, looked at at once
+enum { JOINED_MAX = 1000 }; // maximum number of adjacent blackouts merged per lookup
 
 int64_t blackout_end_ms(const struct due *due, int64_t at_ms)
 {
@@ -45,21 +45,21 @@ int blackout_open(const struct definition *definition, const struct zone *zone, 
     return 0;
 }
 
-void blackout_free(struct blackout *barred)
+void blackout_free(struct blackout *blackout)
 {
-    if (!barred)
+    if (!blackout)
         return;
-    due_free(barred->limits);
-    free(barred);
+    due_free(blackout->limits);
+    free(blackout);
 }
 
 const char *blackout_reason(const struct job *job, uint16_t trigger, int64_t at_ms)
 {
-    const struct blackout *barred = trigger < job->trigger_count ? job->triggers[trigger].barred : NULL;
+    const struct blackout *barred = trigger < job->trigger_count ? job->triggers[trigger].blackout : NULL;
     return barred ? due_limit(barred->limits, at_ms) : NULL;
 }
 
 int64_t blackout_slot_end_ms(const struct trigger_state *slot, int64_t at_ms)
 {
-    return slot->barred ? blackout_end_ms(slot->barred->limits, at_ms) : 0;
+    return slot->blackout ? blackout_end_ms(slot->blackout->limits, at_ms) : 0;
 }

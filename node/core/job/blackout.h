@@ -1,9 +1,9 @@
-// blackout.h - at what times a job may not run, whatever makes it due.
+// blackout.h - blackouts: periods in which a job must not run, regardless of its trigger.
 //
-// Blackouts and bounds (`not_before`, `not_after`) are part of the definition. Due times of the calendar that
-// lie in them are known beforehand (calendar/due.h, schedule/misfire.h). What a trigger without a calendar
-// waits for may happen at any time, so each has limits of its own here; what becomes of it then is in
-// schedule/barred.h.
+// Blackouts and the bounds `not_before` and `not_after` are part of the definition. For calendar triggers the
+// affected due times are known in advance (calendar/due.h, schedule/misfire.h). Other triggers can fire at
+// any time, so each gets its own compiled limits here. schedule/barred.h handles events that fall in a
+// blackout.
 #ifndef NODE_CORE_JOB_BLACKOUT_H
 #define NODE_CORE_JOB_BLACKOUT_H
 
@@ -16,24 +16,25 @@ struct trigger_state;
 struct trigger_error;
 struct zone;
 
-struct blackout {       // of one trigger without a calendar
+struct blackout {       // blackout state of one non-calendar trigger
     struct due *limits; // owned
-    // For schedule/barred.c: the stretch of what was barred for one reason.
+    // The current range of events skipped for the same reason, maintained by schedule/barred.c.
     const char *reason;
     int64_t first_ms, last_ms, write_ms;
-    uint64_t count, written; // how many there were; of those, written
+    uint64_t count, written; // events in the range; how many of them are in the ledger
 };
 
-// 0, DUE_REFUSED with the error, or DUE_NO_CALENDAR: the job says nothing of that kind. As due_open.
+// Compiles the job's blackouts and bounds. Returns 0, DUE_REFUSED with `ret_error` set, or DUE_NO_CALENDAR if
+// the job has none.
 int blackout_open(const struct definition *definition, const struct zone *zone, struct blackout **ret,
                   struct trigger_error *ret_error) WARN_UNUSED;
-void blackout_free(struct blackout *barred); // NULL is fine
+void blackout_free(struct blackout *blackout); // accepts NULL
 
-// Why the trigger starts nothing at this time; NULL: it does.
+// Returns the reason why the trigger may not start a run at `at_ms`, or NULL if it may.
 const char *blackout_reason(const struct job *job, uint16_t trigger, int64_t at_ms);
-// The end of the blackout this instant lies in, and of those it runs into; 0: it lies in none.
+// Returns the end of the blackout that covers `at_ms`, including adjacent blackouts, or 0 if there is none.
 int64_t blackout_end_ms(const struct due *due, int64_t at_ms);
-// The same of a trigger without a calendar.
+// Like blackout_end_ms(), for a non-calendar trigger.
 int64_t blackout_slot_end_ms(const struct trigger_state *slot, int64_t at_ms);
 // Returns when the blackout that covers `at_ms` ends; the empty reason if there is none.
 struct reason blackout_explain(const struct job *job, int64_t at_ms);

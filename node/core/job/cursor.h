@@ -11,8 +11,8 @@
 struct cursor {
     int64_t decided_ms;    // the position, inclusive
     int64_t written_ms;    // the position last written to disk
-    int64_t loaded_ms;     // the position read from disk at startup; 0: none
-    int64_t first_skip_ms; // start of the earliest skip record read at startup; 0: none
+    int64_t loaded_ms;     // the position read from disk at startup, or 0 if none
+    int64_t first_skip_ms; // start of the earliest skip record read at startup, or 0 if none
 };
 
 // Moves the cursor forward to a time that this node computed. Asserts that the time is not before the cursor.

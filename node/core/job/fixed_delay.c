@@ -11,7 +11,7 @@ bool fixed_delay_is(const struct trigger_state *slot)
     return slot->end_period_ms > 0;
 }
 
-static bool goes_on(const struct definition *definition, const struct known_due *due)
+static bool is_unfinished(const struct definition *definition, const struct known_due *due)
 {
     struct retry retry;
     return (due->status == LEDGER_OPEN && due->verdict == LEDGER_OPEN) || retry_find(definition, due, &retry);
@@ -23,11 +23,11 @@ bool fixed_delay_due_ms(const struct jobs *jobs, const struct job *job, const st
     assert(fixed_delay_is(slot));
     const struct definition *definition = jobs_definition(jobs, job);
     int64_t end_ms = slot->cursor.decided_ms;
-    for (size_t i = 0; i < job->known.count; i++) {
-        const struct known_due *due = &job->known.items[i];
-        if (jobs_is_part(job, &due->key.target))
+    for (size_t i = 0; i < job->attempts.count; i++) {
+        const struct known_due *due = &job->attempts.items[i];
+        if (jobs_is_task(job, &due->key.target))
             continue;
-        if (goes_on(definition, due))
+        if (is_unfinished(definition, due))
             return false;
         end_ms = MAX_OF(end_ms, due->settled_ms);
     }

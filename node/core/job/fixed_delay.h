@@ -1,11 +1,10 @@
-// fixed_delay.h - intervals that count from the end of a run: when the next one is due.
+// fixed_delay.h - fixed-delay scheduling: intervals measured from the end of the previous run.
 //
-// Nobody can compute these due times from the definition. The owner decides: a period after the last run of
-// the job ended, whatever its outcome, and by whichever node; a due time that came to nothing counts as its
-// end. The first is due a period after the schedule began. While a run of the job goes on, or a failed one is
-// to be tried again, nothing is due. A new owner knows the ends that the keepers know, so the interval goes
-// on where it was. A due time for which nobody was there, or that came while the job was paused, starts when
-// somebody is.
+// These due times cannot be computed from the definition alone. The owner sets the next one to one period
+// after the job's last run ended, on any node and with any outcome; a skipped due time counts as an end. The
+// first run is due one period after the schedule starts. Nothing is due while a run is in progress or awaits
+// a retry. A new owner learns the results from the replicas, so the interval survives a takeover. A due time
+// that passed while the job had no owner or was paused starts as soon as possible.
 #ifndef NODE_CORE_JOB_FIXED_DELAY_H
 #define NODE_CORE_JOB_FIXED_DELAY_H
 
@@ -16,9 +15,9 @@ struct job;
 struct jobs;
 struct trigger_state;
 
-// Is this such a trigger?
+// Returns true if the trigger is a fixed-delay trigger.
 bool fixed_delay_is(const struct trigger_state *slot);
-// Unix time at which it is due next. False: not as long as things are as they are.
+// Computes the next due time in Unix ms. Returns false if a run is unfinished or the schedule has ended.
 bool fixed_delay_due_ms(const struct jobs *jobs, const struct job *job, const struct trigger_state *slot,
                         int64_t *ret_due_ms);
 

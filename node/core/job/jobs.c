@@ -28,16 +28,16 @@
 void jobs_clear_trigger(struct trigger_state *slot)
 {
     due_free(slot->compiled);
-    blackout_free(slot->barred);
+    blackout_free(slot->blackout);
     slot->compiled = NULL;
-    slot->barred = NULL;
+    slot->blackout = NULL;
 }
 
 void jobs_free_triggers(struct job *job)
 {
     for (size_t i = 0; i < job->trigger_count; i++) {
         jobs_clear_trigger(&job->triggers[i]);
-        free(job->triggers[i].trouble);
+        free(job->triggers[i].warning);
     }
     free(job->triggers);
     job->triggers = NULL;
@@ -47,11 +47,11 @@ void jobs_free_triggers(struct job *job)
 static void job_free(struct job *job)
 {
     jobs_free_triggers(job);
-    free(job->stall);
+    free(job->suspension);
     streak_free(job->streak);
-    known_deinit(&job->known);
+    known_deinit(&job->attempts);
     jobs_clear_problem(job);
-    free(job->reported.trouble);
+    free(job->reported.warning);
     free(job->takeover.peers);
     free(job->takeover.early);
     free(job->pending.items);
@@ -93,7 +93,7 @@ size_t jobs_count_up_to(const struct jobs *jobs, const char *name)
     return at + found;
 }
 
-static uint32_t take_index(struct jobs *jobs, struct job *job)
+static uint32_t alloc_index(struct jobs *jobs, struct job *job)
 {
     while (jobs->free_index < jobs->index_count && jobs->by_index[jobs->free_index])
         jobs->free_index++;
@@ -114,12 +114,12 @@ struct job *jobs_get(struct jobs *jobs, const char *name)
     size_t name_size = strlen(name) + 1;
     struct job *job = base_alloc(1, sizeof *job + name_size);
     job->name = memcpy(job + 1, name, name_size);
-    job->index = take_index(jobs, job);
+    job->index = alloc_index(jobs, job);
     *place = job;
     return job;
 }
 
-void jobs_forget_if_gone(struct jobs *jobs, struct job *job)
+void jobs_free_if_deleted(struct jobs *jobs, struct job *job)
 {
     if (job->row || job->run_count)
         return;
@@ -139,13 +139,13 @@ struct node_id jobs_target(const struct jobs *jobs, const struct job *job)
     return job->spec.is_per_node ? jobs->self->id : (struct node_id){{0}};
 }
 
-bool jobs_is_part(const struct job *job, const struct node_id *target)
+bool jobs_is_task(const struct job *job, const struct node_id *target)
 {
     return !node_id_is_zero(target) &&
            ((job && job->spec.fanout_kind == PARTS_ROLLING) || parts_place_of(target).number);
 }
 
-bool jobs_is_whole(const struct job *job, const struct node_id *target)
+bool jobs_is_fanout(const struct job *job, const struct node_id *target)
 {
     return job && job->spec.fanout_kind && node_id_is_zero(target);
 }
@@ -157,14 +157,14 @@ const struct definition *jobs_definition(const struct jobs *jobs, const struct j
     return job->row ? table_definition(&jobs->self->table, job->row) : NULL;
 }
 
-static struct jobs_history history_of_deleted(const struct jobs *jobs, const struct table_job *row)
+static struct jobs_retention history_of_deleted(const struct jobs *jobs, const struct table_job *row)
 {
-    int64_t since_ms = clock_old_ms(jobs->self) - DEFINITION_KEEP_MS_DEFAULT;
+    int64_t since_ms = clock_aging_ms(jobs->self) - DEFINITION_KEEP_MS_DEFAULT;
     bool is_old = row && row->life % 2 == 0 && table_job_deleted_ms(row, row->life - 1) < since_ms;
-    return (struct jobs_history){.since_ms = is_old ? since_ms : 0};
+    return (struct jobs_retention){.since_ms = is_old ? since_ms : 0};
 }
 
-struct jobs_history jobs_history(const struct jobs *jobs, const char *name)
+struct jobs_retention jobs_retention(const struct jobs *jobs, const char *name)
 {
     const struct job *job = jobs_find(jobs, name);
     const struct definition *definition = job ? jobs_definition(jobs, job) : NULL;
@@ -172,9 +172,9 @@ struct jobs_history jobs_history(const struct jobs *jobs, const char *name)
         return history_of_deleted(jobs, jobs_row(jobs, name));
     uint64_t keep_ms = definition->keep_ms ? definition->keep_ms : (uint64_t)DEFINITION_KEEP_MS_DEFAULT;
     uint32_t keep_runs = definition->keep_runs ? definition->keep_runs : DEFINITION_KEEP_RUNS_DEFAULT;
-    return (struct jobs_history){.since_ms = clock_old_ms(jobs->self) - (int64_t)keep_ms,
-                                 .keep_runs = keep_runs,
-                                 .drop_runs = keep_runs + MIN_OF(keep_runs / 4, UINT32_MAX - keep_runs)};
+    return (struct jobs_retention){.since_ms = clock_aging_ms(jobs->self) - (int64_t)keep_ms,
+                                   .keep_runs = keep_runs,
+                                   .drop_runs = keep_runs + MIN_OF(keep_runs / 4, UINT32_MAX - keep_runs)};
 }
 
 void jobs_clear_problem(struct job *job)
@@ -183,22 +183,22 @@ void jobs_clear_problem(struct job *job)
     job->problem = NULL;
 }
 
-bool jobs_set_trouble(struct trigger_state *slot, const char *text)
+bool jobs_set_warning(struct trigger_state *slot, const char *text)
 {
-    if (strcmp(slot->trouble ? slot->trouble : "", text) == 0)
+    if (strcmp(slot->warning ? slot->warning : "", text) == 0)
         return false;
-    free(slot->trouble);
-    slot->trouble = text[0] ? base_copy_text(text) : NULL;
+    free(slot->warning);
+    slot->warning = text[0] ? base_copy_text(text) : NULL;
     return true;
 }
 
-const char *jobs_trouble(const struct job *job)
+const char *jobs_warning(const struct job *job)
 {
-    if (job->stall && reason_code(job->stall->reason) == REASON_SELF_PAUSED)
-        return job->stall->reason;
+    if (job->suspension && reason_code(job->suspension->reason) == REASON_SELF_PAUSED)
+        return job->suspension->reason;
     for (size_t i = 0; !job->spec.is_paused && i < job->trigger_count; i++)
-        if (job->triggers[i].trouble)
-            return job->triggers[i].trouble;
+        if (job->triggers[i].warning)
+            return job->triggers[i].warning;
     return NULL;
 }
 
@@ -209,15 +209,15 @@ const char *jobs_zone_problem(const struct jobs *jobs, const struct job *job)
     return zones_problem(&jobs->self->zones, jobs_definition(jobs, job)->zone);
 }
 
-const char *jobs_complaint(const struct jobs *jobs, const struct job *job)
+const char *jobs_diagnostic(const struct jobs *jobs, const struct job *job)
 {
     bool waits = reason_code(job->problem) == REASON_ZONE_LOADING;
     if (job->problem && !(waits && jobs->self->now_ms - job->spec.zone_requested_ms < JOBS_ZONE_MS))
         return job->problem;
-    if (job->stall && job->stall->status == LEDGER_BLOCKED)
-        return job->stall->reason;
+    if (job->suspension && job->suspension->status == LEDGER_BLOCKED)
+        return job->suspension->reason;
     const char *zone_problem = jobs_zone_problem(jobs, job);
-    return zone_problem ? zone_problem : jobs_trouble(job);
+    return zone_problem ? zone_problem : jobs_warning(job);
 }
 
 int64_t jobs_resumed_ms(const struct job *job)
@@ -230,12 +230,12 @@ int64_t jobs_resumed_ms(const struct job *job)
     return stamp_wall_ms(stamp);
 }
 
-bool jobs_went_wrong(const struct jobs_last *last)
+bool jobs_is_failure(const struct jobs_last *last)
 {
     return last->due_ms && ledger_status_is(last->status, LEDGER_IS_PROBLEM);
 }
 
-void jobs_note_last(struct jobs_last *last, enum ledger_status status, int64_t due_ms)
+void jobs_update_last(struct jobs_last *last, enum ledger_status status, int64_t due_ms)
 {
     if (due_ms >= last->due_ms)
         *last = (struct jobs_last){due_ms, status};
@@ -276,14 +276,14 @@ void jobs_leave_queue_all(struct jobs *jobs, struct job *job)
 {
     for (size_t i = 0; job->pending.queued_count && i < job->pending.count; i++)
         jobs_leave_queue(jobs, job, &job->pending.items[i]);
-    assert(!job->pending.queued_count); // none was dropped with its entry
+    assert(!job->pending.queued_count); // no pending attempt was removed while still queued
 }
 
 void jobs_clear_pending(struct jobs *jobs, struct job *job)
 {
     for (size_t i = 0; i < job->pending.count; i++) {
         const struct jobs_pending *pending = &job->pending.items[i];
-        struct known_due *due = known_find(&job->known, &pending->key);
+        struct known_due *due = known_find(&job->attempts, &pending->key);
         if (due && pending->is_held)
             due->queued_ms = pending->ready_ms;
         else if (due && pending->entry && jobs_pending_cause(jobs, pending) == FRAME_QUEUED)
@@ -350,17 +350,17 @@ struct ledger_cursor jobs_cursor(const struct jobs *jobs, const struct job *job,
     return cursor;
 }
 
-// --- where it may run ---
+// --- placement constraints ---
 
-const struct resources_item *jobs_find_lack(const struct fleet *fleet, const struct definition *definition,
-                                            const struct node_id *node)
+const struct resources_item *
+jobs_find_shortage(const struct fleet *fleet, const struct definition *definition, const struct node_id *node)
 {
     const struct resources *capacity = definition->demand.count ? fleet_capacity(fleet, node) : NULL;
-    return capacity ? resources_find_lack(capacity, &definition->demand) : NULL;
+    return capacity ? resources_find_shortage(capacity, &definition->demand) : NULL;
 }
 
-// A revoked signer's job stays where it is: it is denied everywhere, and that is somebody's to tell. A
-// deleted one, of which a run still lives, has no row.
+// A job whose signer is revoked keeps its placement: it is denied on every node, but an owner must still
+// report that. A deleted job that still has a run in progress has no row and matches no node.
 struct jobs_reach jobs_reach_of(const struct jobs *jobs, const struct job *job)
 {
     struct jobs_reach reach = {.is_nowhere = !job->former && !(job->row && job->row->active),
@@ -384,7 +384,7 @@ bool jobs_reaches(const struct jobs_reach *reach, const struct directory_node *n
     if (!definition)
         return true;
     if (!labels_cover(&node->labels, &definition->where) ||
-        jobs_find_lack(reach->fleet, definition, &node->id))
+        jobs_find_shortage(reach->fleet, definition, &node->id))
         return false;
     return definition_allows_name(definition, node->name) && !(definition->node[0] && node->has_lost_name);
 }

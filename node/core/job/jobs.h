@@ -1,7 +1,7 @@
 // jobs.h - this node's in-memory state of each job, and the collection of all jobs.
 //
 // A struct job exists while its name is in the job table; a deleted job is freed once none of its runs is
-// left on this node. It is updated in place when its definition changes (intake/jobs_follow.h). Claimed due
+// left on this node. It is updated in place when its definition changes (intake/jobs_update.h). Claimed due
 // times are kept, so an edit that leaves the schedule alone moves nothing. There may be 100,000 jobs: rarely
 // used data is decoded on demand, and state that is usually empty is allocated separately.
 //
@@ -28,55 +28,55 @@ struct directory_node;
 
 // Events that a trigger dropped because of a throttle or rate limit. Written by the trigger modules.
 struct trigger_drops {
-    uint64_t reported_ms; // monotonic: when drops were last reported, to rate-limit the reports; 0: never
-    int64_t first_ms;     // wall: first event of the current range of dropped events (cause/emissions.h)
-    int64_t last_ms;      // wall: its last event; if after the cursor, the skip record is not written yet
-    uint64_t count;       // events in the range
+    uint64_t reported_ms; // monotonic time of the last report of drops, or 0 if none; limits the report rate
+    int64_t first_ms;     // wall time of the first event in the current dropped range (cause/emissions.h)
+    int64_t last_ms; // wall time of its last event; if after the cursor, the skip record is not written yet
+    uint64_t count;  // events in the range
 };
 
 // Run-time state of one trigger of a job.
 struct trigger_state {
-    uint16_t trigger;        // index in the definition
-    uint32_t block_step_ms;  // spacing of due times that are claimed in blocks; 0: claimed one by one
-    int64_t end_period_ms;   // delay from the end of a run to the next due time (fixed_delay.h); 0: none
-    struct due *compiled;    // owned; NULL: not a calendar trigger, or it could not be compiled
-    struct blackout *barred; // owned; blackouts of a trigger without a calendar; NULL: none
+    uint16_t trigger;          // index in the definition
+    uint32_t block_step_ms;    // spacing of due times that are claimed in blocks, or 0 if claimed singly
+    int64_t end_period_ms;     // delay from a run's end to the next due time (fixed_delay.h), or 0 if unused
+    struct due *compiled;      // owned; the compiled calendar, or NULL if there is none or it is invalid
+    struct blackout *blackout; // owned; blackouts of a non-calendar trigger, or NULL
     struct cursor cursor;
     struct trigger_drops drops;
-    char *trouble; // owned; what is amiss with what it waits for, the job goes on; NULL: nothing
+    char *warning; // owned; non-fatal problem with the trigger's event source, or NULL
 };
 
-// A due time that is claimed and has not been started: an attempt in waiting.
+// An attempt that has been claimed but not started yet.
 struct jobs_pending {
     struct known_key key;
     uint32_t attempt;
     uint8_t cause;             // enum frame_cause
-    bool is_held;              // by a condition of its job (schedule/condition.h)
-    bool is_placed;            // on this node, when it was claimed (schedule/handover.h)
-    int64_t ready_ms;          // wall, if it is held: when it could first have started
-    int64_t start_ms;          // wall: due time, or later for a retry
-    uint64_t step_ms;          // to the next due time where these come every few seconds; 0: they do not
-    struct queue_entry *entry; // it waits for nothing but its turn in jobs.queue; NULL: it is not so far
+    bool is_held;              // waiting for a start condition (schedule/condition.h)
+    bool is_placed;            // assigned to this node when it was claimed (schedule/handover.h)
+    int64_t ready_ms;          // if held: earliest wall time at which the attempt could have started
+    int64_t start_ms;          // wall time to start at: the due time, or later for a retry
+    uint64_t step_ms;          // interval to the next due time if the job runs every few seconds, otherwise 0
+    struct queue_entry *entry; // entry in jobs.queue, or NULL if the attempt is not queued yet
 };
 
-struct jobs_stall {            // see schedule/stall.h
-    enum ledger_status status; // what its due times get
+struct jobs_stall {            // state of a suspended job (schedule/stall.h)
+    enum ledger_status status; // status recorded for due times during the suspension
     char reason[256];
-    int64_t from_ms;                             // wall: a person stopped it; 0: nobody did
-    int64_t since_ms;                            // wall: this node saw it stand still
-    int64_t write_ms;                            // wall: what passed by is written then
-    int64_t stretch_ms[LIMIT_TRIGGER_COUNT_MAX]; // first due time of the verdict written; 0: none yet
-    uint64_t counted[LIMIT_TRIGGER_COUNT_MAX];   // due times of it that the meter has
+    int64_t from_ms;  // wall time at which an operator stopped the job, or 0 for other suspensions
+    int64_t since_ms; // wall time at which this node noticed the suspension
+    int64_t write_ms; // wall time at which the next skip record is written
+    int64_t stretch_ms[LIMIT_TRIGGER_COUNT_MAX]; // per trigger: start of the written skip record, or 0
+    uint64_t counted[LIMIT_TRIGGER_COUNT_MAX];   // per trigger: skipped due times already counted in metrics
 };
 
 enum { JOBS_ASKED_MAX = 16 };
 
-struct job_takeover_peer { // a node that is asked during a takeover
+struct job_takeover_peer { // a node that is queried during a takeover
     struct node_id id;
     bool sent;
     bool answered;
     uint8_t tries;    // requests that got no answer
-    uint64_t step;    // intermediate epoch number in the last request; 0: the takeover's own epoch
+    uint64_t step;    // intermediate epoch in the last request, or 0 for the takeover's own epoch
     bool is_executor; // asked only because it executes a run; does not count towards JOBS_ASKED_MAX
 };
 
@@ -84,33 +84,33 @@ enum { JOBS_EARLY_MAX = 8 };
 
 struct job_early_takeover { // a node that took the job over out of turn (ownership/takeover.h)
     struct node_id id;
-    uint64_t since_ms; // monotonic: the first time
-    uint8_t count;     // how often since then
+    uint64_t since_ms; // monotonic time of the first such takeover
+    uint8_t count;     // number of such takeovers since then
 };
 
 enum {
-    JOBS_ZONE_MS = 1000,   // reading a time zone takes less
-    JOBS_QUEUED_MS = 1000, // to have waited for less is not worth a word
+    JOBS_ZONE_MS = 1000,   // upper bound on the time needed to load a time zone
+    JOBS_QUEUED_MS = 1000, // shorter waits in the queue are not reported
 };
 
-struct jobs_last {  // how it went last
-    int64_t due_ms; // 0: not known
+struct jobs_last {  // a job's most recent outcome
+    int64_t due_ms; // due time of the outcome, or 0 if unknown
     enum ledger_status status;
 };
 
 // Values compiled from the active definition; jobs_definition() decodes the rest on demand.
-// Written by intake/jobs_follow.c.
+// Written by intake/jobs_update.c.
 struct job_spec {
     struct hash definition_id;
     struct node_id signer;
     uint64_t schedule_version;
-    uint64_t since;              // stamp: only occurrences after it run; see jobs_follow_time()
+    uint64_t since;              // stamp: only occurrences after it run; see jobs_on_time_jump()
     uint64_t signed_since;       // stamp: `since` as signed; differs if the signer's clock was far ahead
-    uint64_t max_clock_error_ms; // 0: no bound
-    uint64_t zone_requested_ms;  // monotonic: when the job began to wait for its time zone; 0: not waiting
-    uint32_t zone_tag;           // the time zone that an owner must know (proto/member.h); 0: none
+    uint64_t max_clock_error_ms; // maximum tolerated clock error, or 0 for no limit
+    uint64_t zone_requested_ms;  // monotonic time since which the job waits for its time zone, or 0
+    uint32_t zone_tag;           // tag of the time zone that an owner must know (proto/member.h), or 0
     uint8_t fanout_kind;         // enum parts_kind
-    bool is_paused;              // by an operator
+    bool is_paused;              // paused by an operator
     bool is_per_node;            // `spread: all`: every matching node schedules its own occurrences
     bool runs_anywhere;          // no node selector and no resource demand
     bool needs_clock;            // only a node with a trusted clock may own the job
@@ -131,7 +131,7 @@ struct job_pending_list {
 
 // This node's evaluation of which node should own the job. Written by owner.c and ownership/owner_follow.c.
 struct job_ranking {
-    uint64_t recheck_ms; // monotonic: when to check whether a new owner has given the job up; 0: never
+    uint64_t recheck_ms; // monotonic time at which to check if a new owner has given the job up, or 0
     bool is_queued;      // waiting in jobs.owners to be ranked again
     bool records_skips;  // writes skip records even if not the owner: first replica of a job that no node
                          // may own, or a matching node of a per-node job
@@ -141,10 +141,10 @@ struct job_ranking {
 struct job_takeover {
     struct job_takeover_peer *peers; // owned; NULL unless a takeover is in progress
     size_t peer_count, peer_capacity;
-    struct job_early_takeover *early; // owned, JOBS_EARLY_MAX entries; NULL: none recently
-    uint64_t retry_ms;                // monotonic: when to retry a refused takeover; 0: no retry is planned
+    struct job_early_takeover *early; // owned array of JOBS_EARLY_MAX entries, or NULL
+    uint64_t retry_ms;                // monotonic time at which to retry a refused takeover, or 0
     uint8_t round;                    // extra rounds of requests, needed when replies reveal unknown claims
-    uint8_t repeat_reason;            // enum takeover_anew: why the owner repeats its takeover
+    uint8_t repeat_reason;            // enum takeover_repeat: why the owner repeats its takeover
     bool has_unsent;                  // some peer's request has not been sent yet
     bool was_owned_elsewhere;         // another node has owned the job since this node last did
 };
@@ -158,25 +158,26 @@ struct job_events {
 // Summary of the results and skip records that this node has seen. Written by replication/ledger_writer.c.
 struct job_outcomes {
     struct jobs_last last;
-    struct estimate estimate; // of the duration of a run
+    struct estimate estimate; // estimated duration of a run
 };
 
 // The job's status as other nodes reported it in reply to the latest status query. Written by api/api.c.
 struct job_reported {
     struct jobs_last last;
-    char *trouble;        // owned; NULL: none
-    uint64_t received_ms; // monotonic
+    char *warning;        // owned; the reported warning, or NULL
+    uint64_t received_ms; // monotonic time of the reply
 };
 
 // Input for alerts and metrics. Written by cause/health.c and trigger/bulletin.c.
 struct job_health {
-    int64_t bad_ms, good_ms;        // wall: due times of the latest failure and success; 0: none known
-    uint8_t status;                 // enum ledger_status of the latest failure
-    uint8_t wait_s;                 // delay before it is reported, because more records may arrive
-    bool is_channel;                // the job is an alert channel (trigger/news_trigger.h)
-    bool is_unsaid;                 // changed since it was last reported to the alert channels
-    bool is_asked, is_read;         // the disk query for recent runs was sent; has completed
-    bool is_recalling, is_recalled; // the same for the query for the latest results, which metrics use
+    int64_t bad_ms, good_ms;  // due times of the latest failure and success, or 0 if unknown
+    uint8_t status;           // enum ledger_status of the latest failure
+    uint8_t wait_s;           // seconds to delay the report, because more records may arrive
+    bool is_channel;          // the job is an alert channel (trigger/news_trigger.h)
+    bool is_unreported;       // changed since it was last reported to the alert channels
+    bool is_queried, is_read; // the disk query for recent runs was sent; has completed
+    // The disk query for the latest results (for metrics) was sent; has completed
+    bool is_recalling, is_recalled;
 };
 
 struct job {
@@ -184,21 +185,21 @@ struct job {
     uint64_t life;                   // incarnation: distinguishes jobs created under the same name
     struct table_job *row;           // borrowed from the job table; NULL while the job is deleted
     const struct definition *former; // borrowed; set only in a stand-in for a retired schedule (past.h)
-    uint32_t index;                  // in jobs.by_index and in the timer heap
+    uint32_t index;                  // position in jobs.by_index and id in the timer heap
     uint32_t run_count;              // runs of this incarnation on this node (run/runs.h)
     bool has_open_fanout;            // a fan-out run may be in progress (schedule/whole.h)
     bool is_sent_to_runner;          // the runner has been sent a definition of this job (schedule/launch.h)
-    char *problem;                   // owned; why it cannot be scheduled here; NULL: nothing
+    char *problem;                   // owned; why the job cannot be scheduled on this node, or NULL
 
-    struct jobs_stall *stall; // owned; why the job is suspended; NULL: it is not
-    struct streak *streak;    // owned; consecutive failures; NULL: no circuit breaker
+    struct jobs_stall *suspension; // owned; suspension state, or NULL if the job is not suspended
+    struct streak *streak;         // owned; circuit breaker state, or NULL if the job has none
 
     struct job_spec spec;
     struct trigger_state *triggers; // owned, in the order of the definition
     size_t trigger_count;
     struct job_events events;
     struct job_pending_list pending;
-    struct known known; // attempt table: recent occurrences and their attempts
+    struct known attempts; // attempt table: recent occurrences and their attempts
 
     struct tenure tenure; // ownership state
     struct job_ranking ranking;
@@ -212,102 +213,104 @@ struct job {
 struct jobs {
     struct self *self;
     struct fleet *fleet;
-    struct job **items; // owned, by name
+    struct job **items; // owned, sorted by name
     size_t count, capacity;
     struct job **by_index; // borrowed; NULL where an index is free
     size_t index_count, index_capacity;
-    size_t free_index;  // none below it is free
-    struct heap due;    // wall times at which jobs want schedule_wake
-    size_t known_count; // due times in memory, of all jobs; about
+    size_t free_index;  // lowest index that may be free
+    struct heap due;    // timer heap: wall time of each job's next schedule_wake()
+    size_t known_count; // approximate total size of all jobs' attempt tables
     struct owners owners;
-    struct queue queue; // an entry is owned by its job while it waits, then by its struct run
+    struct queue queue; // run queue; an entry belongs to its job while waiting, then to its struct run
 };
 
-struct jobs_history { // its retention: due times since then are kept, and the newest of these
+struct jobs_retention { // a job's retention policy: keep the newest keep_runs due times since since_ms
     int64_t since_ms;
-    uint32_t keep_runs; // 0: of a deleted job, any number
-    uint32_t drop_runs; // beyond these they go: a few more, so that who missed some compares what others have
+    uint32_t keep_runs; // 0 means unlimited, which is used for deleted jobs
+    uint32_t drop_runs; // pruning threshold; above keep_runs so that replicas with gaps can still compare
 };
 
-// Where a job may run, worked out once for many nodes. To be used at once, as it points into the table and
-// the authority log.
+// Precomputed placement constraints, for testing one job against many nodes. Points into the job table and
+// the authority log, so it is valid only until they change.
 struct jobs_reach {
     bool is_nowhere;
-    const struct node_id *out;           // this node, which is out of the fleet; NULL: it is not
-    bool is_beyond_scope;                // its signer is revoked: no scope counts
-    struct permission_reach scope;       // of its signer
-    const struct definition *definition; // with a selector or a demand; NULL: it has neither
+    const struct node_id *out;           // this node's id if it is out of the fleet, otherwise NULL
+    bool is_beyond_scope;                // the signer is revoked, so its scope is ignored
+    struct permission_reach scope;       // the nodes on which the signer may run jobs
+    const struct definition *definition; // NULL unless the job has a node selector or resource demand
     const struct fleet *fleet;
 };
 
 void jobs_deinit(struct jobs *jobs);
-struct job *jobs_find(const struct jobs *jobs, const char *name);   // NULL: none
-struct job *jobs_get(struct jobs *jobs, const char *name);          // makes an empty one where there is none
-size_t jobs_count_up_to(const struct jobs *jobs, const char *name); // items that do not come after the name
-// Lets go of a job that is deleted and of which nothing runs here. `job` may be gone afterwards.
-void jobs_forget_if_gone(struct jobs *jobs, struct job *job);
+struct job *jobs_find(const struct jobs *jobs, const char *name);   // NULL if not found
+struct job *jobs_get(struct jobs *jobs, const char *name);          // creates an empty job if not found
+size_t jobs_count_up_to(const struct jobs *jobs, const char *name); // counts jobs sorted at or before `name`
+// Frees the job if it is deleted and has no local runs. The caller must not use `job` afterwards.
+void jobs_free_if_deleted(struct jobs *jobs, struct job *job);
 
-struct table_job *jobs_row(const struct jobs *jobs, const char *name); // the table's; NULL: never seen
-// The job's definition; NULL while it is deleted. Use it at once: table_job_definition says how long it
-// stays.
+struct table_job *jobs_row(const struct jobs *jobs, const char *name); // job table row, or NULL
+// Returns the job's definition, or NULL if the job is deleted. Do not keep the pointer: see
+// table_job_definition().
 const struct definition *jobs_definition(const struct jobs *jobs, const struct job *job);
-// Of a deleted job all is kept until the deletion is as old as history gets by default.
-struct jobs_history jobs_history(const struct jobs *jobs, const char *name);
+// Returns the job's retention policy. A deleted job keeps all history for the default retention period.
+struct jobs_retention jobs_retention(const struct jobs *jobs, const char *name);
 
-// Target of this job's occurrences here: this node for each-node jobs, zero else.
+// Returns the target of the job's local occurrences: this node's id for a per-node job, otherwise zero.
 struct node_id jobs_target(const struct jobs *jobs, const struct job *job);
-// Is what has this target a part of a due time (proto/parts.h)? `job` may be NULL.
-bool jobs_is_part(const struct job *job, const struct node_id *target);
-bool jobs_is_whole(const struct job *job, const struct node_id *target); // of a due time that has parts
-// The occurrence a key of this job stands for.
+// Returns true if `target` denotes a task of a fan-out run (proto/parts.h). `job` may be NULL.
+bool jobs_is_task(const struct job *job, const struct node_id *target);
+bool jobs_is_fanout(const struct job *job, const struct node_id *target); // true for a fan-out run itself
+// Returns the ledger occurrence that an attempt table key refers to.
 struct ledger_occurrence jobs_occurrence(const struct job *job, const struct known_key *key);
 struct occurrence_id jobs_occurrence_id(const struct job *job, const struct known_key *key);
-// That a trigger of the job is decided up to this time, as the ledger keeps it.
+// Builds the ledger's cursor record for a trigger that is decided up to `decided_ms`.
 struct ledger_cursor jobs_cursor(const struct jobs *jobs, const struct job *job, uint16_t trigger,
                                  int64_t decided_ms);
 
-// What the definition demands and the node has not, as far as it has told; NULL: nothing.
-const struct resources_item *jobs_find_lack(const struct fleet *fleet, const struct definition *definition,
-                                            const struct node_id *node);
-// Do the selector of the definition and the scope of its signer reach this node, and does its demand fit?
+// Returns a resource that the job demands and the node does not advertise enough of, or NULL if all fit.
+const struct resources_item *jobs_find_shortage(const struct fleet *fleet,
+                                                const struct definition *definition,
+                                                const struct node_id *node);
+// Returns true if the node matches the job's selector, its signer's scope and its resource demand.
 bool jobs_runs_on(const struct jobs *jobs, const struct job *job, const struct node_id *node);
 struct jobs_reach jobs_reach_of(const struct jobs *jobs, const struct job *job);
 bool jobs_reaches(const struct jobs_reach *reach, const struct directory_node *node);
 bool jobs_prefers(const struct jobs_reach *reach, const struct directory_node *node);
-// The time zone its due times hang on, as members tell of zones (proto/member.h); 0: none, or UTC.
+// Returns the tag (proto/member.h) of the time zone that the job's schedule uses, or 0 for none or UTC.
 uint32_t jobs_zone_tag(const struct definition *definition);
 
-// Records why the job cannot be scheduled here. Problems and troubles are packed reasons (proto/reason.h).
+// Records why the job cannot be scheduled here. Problems and warnings are packed reasons (proto/reason.h).
 void jobs_set_problem(struct job *job, const char *reason);
 void jobs_clear_problem(struct job *job);
-// What is amiss with what a trigger waits for; "": nothing is. False: it was the same before.
-bool jobs_set_trouble(struct trigger_state *slot, const char *text);
-const char *jobs_trouble(const struct job *job); // its own pause, or that of a trigger; NULL: none, or paused
-// Why this machine cannot tell when the job is due, in words that are the same for all jobs of that time
-// zone; NULL: it can.
+// Sets the trigger's warning, or clears it if `text` is empty. Returns true if the warning changed.
+bool jobs_set_warning(struct trigger_state *slot, const char *text);
+const char *jobs_warning(const struct job *job); // circuit breaker or trigger warning; NULL if none or paused
+// Returns why this node cannot use the job's time zone, or NULL if it can. The text is the same for all jobs
+// in that zone.
 const char *jobs_zone_problem(const struct jobs *jobs, const struct job *job);
-// What people are told: its problem, else its trouble. The moment it takes to read a time zone is none.
-const char *jobs_complaint(const struct jobs *jobs, const struct job *job);
+// Returns the job's problem, or else its warning, for display. A brief wait for a time zone is not reported.
+const char *jobs_diagnostic(const struct jobs *jobs, const struct job *job);
 
-// Wall time at which a person last resumed it, whatever that lifted; 0: nobody did.
+// Returns the wall time at which an operator last resumed the job, or 0 if never.
 int64_t jobs_resumed_ms(const struct job *job);
-// Takes what is later than `last`.
-void jobs_note_last(struct jobs_last *last, enum ledger_status status, int64_t due_ms);
-// Does the end of its last due time need a person? Not what people themselves stopped.
-bool jobs_went_wrong(const struct jobs_last *last);
+// Replaces `last` with the given outcome if that is more recent.
+void jobs_update_last(struct jobs_last *last, enum ledger_status status, int64_t due_ms);
+// Returns true if the outcome is a failure that needs attention. Runs stopped by an operator do not count.
+bool jobs_is_failure(const struct jobs_last *last);
 
-void jobs_add_pending(struct job *job, const struct jobs_pending *pending); // in its place by start_ms
+void jobs_add_pending(struct job *job, const struct jobs_pending *pending); // keeps the list sorted
 // Removes a pending attempt, from the run queue as well, and returns it.
 struct jobs_pending jobs_remove_pending(struct jobs *jobs, struct job *job, size_t index);
 // Attaches a new run queue entry to a pending attempt that has none. The job then owns the entry.
 void jobs_enter_queue(struct job *job, struct jobs_pending *pending, struct queue_entry *entry);
-// Why it starts now, as the runner is to be told: having waited for its turn, it may be late.
+// Returns the start cause to send to the runner, which allows for a late start after queueing.
 uint8_t jobs_pending_cause(const struct jobs *jobs, const struct jobs_pending *pending);
-// To be called for each that is taken out of `pending`; one that stays may come to the queue again.
+// Removes a pending attempt from the run queue. Must be called before the attempt is removed from `pending`;
+// an attempt that stays pending may be queued again.
 void jobs_leave_queue(struct jobs *jobs, struct job *job, struct jobs_pending *pending);
 void jobs_leave_queue_all(struct jobs *jobs, struct job *job);
 void jobs_clear_pending(struct jobs *jobs,
-                        struct job *job); // all go, and their memory; see known_due.queued_ms
+                        struct job *job); // frees all; see known_due.queued_ms
 // Frees the trigger's compiled calendar and blackouts. The cursor is kept.
 void jobs_clear_trigger(struct trigger_state *slot);
 void jobs_free_triggers(struct job *job);

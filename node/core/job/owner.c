@@ -24,37 +24,44 @@ bool owner_knows_zone(const struct jobs *jobs, const struct job *job, const stru
     return !job->spec.zone_tag || fleet_knows_zone(jobs->fleet, id, job->spec.zone_tag);
 }
 
-// The surest first: a node whose clock is not trusted owns a job only where nobody else may, and none that
-// goes by the calendar. One that does not know the time zone cannot even tell which due times nobody saw to;
-// a broken disk keeps nothing.
-enum owner_class { CLASS_OWNER, CLASS_RETURNING, CLASS_UNSURE, CLASS_KEEPER, CLASS_LOST, CLASS_FORGETFUL };
+// Eligibility classes, best first. A node with an untrusted clock owns a job only as a last resort, and never
+// a calendar job. A node that lacks the job's time zone cannot even record missed due times. A node with a
+// failed disk stores nothing.
+enum owner_class {
+    CLASS_OWNER,
+    CLASS_RETURNING,
+    CLASS_BAD_CLOCK,
+    CLASS_KEEPER,
+    CLASS_NO_ZONE,
+    CLASS_NO_DISK
+};
 
 static bool is_clock_good(const struct job *job, const struct owner_view_node *node)
 {
     if (!job->spec.needs_clock)
         return true;
-    bool is_right =
+    bool is_accurate =
         node->clock_error_ms != CLOCK_ERROR_UNKNOWN && node->clock_error_ms <= job->spec.max_clock_error_ms;
-    return node->trusts_clock && (!job->spec.max_clock_error_ms || is_right);
+    return node->trusts_clock && (!job->spec.max_clock_error_ms || is_accurate);
 }
 
 static enum owner_class class_of(const struct job *job, const struct jobs_reach *reach,
                                  const struct owner_view_node *node)
 {
-    if (!node->keeps)
-        return CLASS_FORGETFUL;
+    if (!node->can_store)
+        return CLASS_NO_DISK;
     if (job->spec.zone_tag && !member_knows_zone(node->zones, job->spec.zone_tag))
-        return CLASS_LOST;
+        return CLASS_NO_ZONE;
     if (!node->takes_work || !is_clock_good(job, node) || !jobs_reaches(reach, node->entry))
         return CLASS_KEEPER;
     if (!node->trusts_clock)
-        return CLASS_UNSURE;
+        return CLASS_BAD_CLOCK;
     return node->is_returning ? CLASS_RETURNING : CLASS_OWNER;
 }
 
 bool owner_may_run(const struct job *job, const struct jobs_reach *reach, const struct owner_view_node *node)
 {
-    return class_of(job, reach, node) <= CLASS_UNSURE;
+    return class_of(job, reach, node) <= CLASS_BAD_CLOCK;
 }
 
 struct candidate {
@@ -63,7 +70,7 @@ struct candidate {
     struct rendezvous_place place;
 };
 
-// Without its place, which costs more to work out.
+// Builds a candidate without its rendezvous score, which is more expensive to compute.
 static struct candidate candidate_of(const struct job *job, const struct jobs_reach *reach,
                                      const struct owner_view_node *node)
 {
@@ -71,7 +78,7 @@ static struct candidate candidate_of(const struct job *job, const struct jobs_re
                               .is_preferred = jobs_prefers(reach, node->entry)};
 }
 
-struct first { // of all candidates that were added
+struct first { // the best candidates so far, in rank order
     struct candidate items[OWNER_KEEPER_COUNT + 1];
     size_t count;
 };
@@ -88,7 +95,7 @@ static bool comes_before(const struct candidate *left, const struct candidate *r
 static void add_candidate(struct first *first, const struct candidate *candidate)
 {
     size_t at = first->count;
-    assert(at <= OWNER_KEEPER_COUNT); // there is room for one more
+    assert(at <= OWNER_KEEPER_COUNT); // `items` has one spare slot
     for (; at > 0 && comes_before(candidate, &first->items[at - 1]); at--)
         first->items[at] = first->items[at - 1];
     first->items[at] = *candidate;
@@ -114,15 +121,15 @@ void owner_rank(struct jobs *jobs, const struct job *job, const struct node_id *
         add_candidate(&first, &candidate);
     }
     *ret_rank = (struct owner_rank){.count = first.count,
-                                    .nobody_eligible = !first.count || first.items[0].class > CLASS_UNSURE};
+                                    .none_eligible = !first.count || first.items[0].class > CLASS_BAD_CLOCK};
     for (size_t i = 0; i < first.count; i++)
         ret_rank->nodes[i] = *first.items[i].place.id;
 }
 
-// Who has place k of n finds somebody before it after n / k draws: ln n on average. By `count` others, of
-// no worse a class than `worst`.
-static bool is_beaten(struct jobs *jobs, const struct job *job, const struct owner_view_node *node,
-                      size_t count, enum owner_class worst)
+// Returns true if at least `count` nodes of class `worst` or better rank ahead of `node`. Stops early: a node
+// of rank k among n finds a better one after n / k scores, or ln n on average.
+static bool is_outranked(struct jobs *jobs, const struct job *job, const struct owner_view_node *node,
+                         size_t count, enum owner_class worst)
 {
     const struct owner_view *view = owner_view_get(jobs);
     const struct jobs_reach reach = jobs_reach_of(jobs, job);
@@ -146,12 +153,12 @@ static bool is_beaten(struct jobs *jobs, const struct job *job, const struct own
 
 bool owner_is_another(struct jobs *jobs, const struct job *job)
 {
-    return is_beaten(jobs, job, owner_view_get(jobs)->own, 1, CLASS_UNSURE);
+    return is_outranked(jobs, job, owner_view_get(jobs)->own, 1, CLASS_BAD_CLOCK);
 }
 
 bool owner_is_keeper(struct jobs *jobs, const struct job *job)
 {
-    return !is_beaten(jobs, job, owner_view_get(jobs)->own, OWNER_KEEPER_COUNT, CLASS_FORGETFUL);
+    return !is_outranked(jobs, job, owner_view_get(jobs)->own, OWNER_KEEPER_COUNT, CLASS_NO_DISK);
 }
 
 bool owner_is(struct jobs *jobs, const struct job *job, const struct owner_view_node *node)
@@ -159,10 +166,10 @@ bool owner_is(struct jobs *jobs, const struct job *job, const struct owner_view_
     const struct jobs_reach reach = jobs_reach_of(jobs, job);
     jobs->self->effort.scores++;
     return owner_may_run(job, &reach, node) &&
-           (job->spec.is_per_node || !is_beaten(jobs, job, node, 1, CLASS_UNSURE));
+           (job->spec.is_per_node || !is_outranked(jobs, job, node, 1, CLASS_BAD_CLOCK));
 }
 
-bool owner_may_keep(const struct jobs *jobs, const struct job *job, const struct node_id *id)
+bool owner_may_store(const struct jobs *jobs, const struct job *job, const struct node_id *id)
 {
     const struct jobs_reach reach = jobs_reach_of(jobs, job);
     const struct hash key = job_hash_of(job->name, job->life);
@@ -174,7 +181,7 @@ bool owner_may_keep(const struct jobs *jobs, const struct job *job, const struct
         memcpy(rank.salt, node->salt, sizeof rank.salt);
         struct candidate candidate = {.is_preferred = jobs_prefers(&reach, node),
                                       .place = rendezvous_draw(&key, &rank)};
-        candidate.place.id = &node->id; // which outlives this turn
+        candidate.place.id = &node->id; // `rank` goes out of scope after this iteration
         add_candidate(&first, &candidate);
     }
     for (size_t i = 0; i < first.count; i++)
@@ -183,12 +190,12 @@ bool owner_may_keep(const struct jobs *jobs, const struct job *job, const struct
     return first.count < OWNER_KEEPER_COUNT;
 }
 
-void owner_job(struct jobs *jobs, struct job *job)
+void owner_enqueue(struct jobs *jobs, struct job *job)
 {
     struct owners *owners = &jobs->owners;
     if (job->ranking.is_queued || !job->row)
         return;
-    *APPEND(owners->line, owners->end, owners->capacity) = job->index;
+    *APPEND(owners->queue, owners->end, owners->capacity) = job->index;
     job->ranking.is_queued = true;
 }
 
@@ -200,15 +207,15 @@ bool owner_has_work(const struct jobs *jobs)
 void owners_deinit(struct owners *owners)
 {
     free(owners->view.nodes);
-    free(owners->line);
+    free(owners->queue);
     *owners = (struct owners){0};
 }
 
-void owner_look_later(struct jobs *jobs, struct job *job)
+void owner_recheck_later(struct jobs *jobs, struct job *job)
 {
     if (!job->ranking.recheck_ms)
         job->ranking.recheck_ms =
-            jobs->self->now_ms + OWNER_LOOK_MS + random_below(&jobs->self->random, 1000);
+            jobs->self->now_ms + OWNER_RECHECK_MS + random_below(&jobs->self->random, 1000);
 }
 
 void owner_cancel_recheck(struct job *job)

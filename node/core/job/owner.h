@@ -1,9 +1,9 @@
-// owner.h - who decides a job's due times, and who keeps its records.
+// owner.h - owner selection: ranks nodes to choose a job's owner and the replicas of its records.
 //
-// Among the nodes that may run the job, rendezvous (consistent) hashing names the owner; anyone can compute
-// it from the same view. Being named is not enough: a node acts only after `take` (ownership/takeover.h). An
-// owner stays owner until somebody else has taken the job from it, so planned moves lose nothing. The node
-// that a job prefers comes before all that are as fit as it is; back from being away it waits like any other.
+// The owner is chosen by rendezvous hashing among the nodes that may run the job, so all nodes with the same
+// view agree. Ranking first is not enough: a node acts only after a takeover (ownership/takeover.h). An owner
+// keeps the job until another node takes it over, so planned moves lose nothing. A job's preferred node ranks
+// ahead of all equally eligible nodes, but after being offline it waits like any other.
 #ifndef NODE_CORE_JOB_OWNER_H
 #define NODE_CORE_JOB_OWNER_H
 
@@ -16,49 +16,49 @@ struct jobs;
 struct jobs_reach;
 
 enum {
-    OWNER_KEEPER_COUNT = 3,    // R: the owner and the next two keep the job's records
-    OWNER_SETTLE_MS = 5000,    // after this node came, until when it meets those that were there
-    OWNER_STEP_SCORES = 4096,  // (job, node) worked out in one go: a few milliseconds of a small machine
-    OWNER_JOB_SCORES = 4,      // what a job costs beside those
-    OWNER_SCORES_PER_MS = 250, // a tenth of what a machine can do
-    OWNER_PRINT_SCORES = 100,  // of each member: what it costs to see that it is as before
-    OWNER_AGAIN_MS_MAX = 1000,
-    OWNER_LOOK_MS = 3000, // after somebody took a job, and up to a second more: is it ours after all?
+    OWNER_KEEPER_COUNT = 3,    // replication factor R: the owner and the next two nodes store the records
+    OWNER_SETTLE_MS = 5000,    // nodes seen this soon after our own start do not count as returning
+    OWNER_STEP_SCORES = 4096,  // (job, node) scores computed per step; a few ms on a small machine
+    OWNER_JOB_SCORES = 4,      // fixed cost of ranking one job, in scores
+    OWNER_SCORES_PER_MS = 250, // ranking budget; about a tenth of a machine's speed
+    OWNER_HASH_SCORES = 100,   // cost per node of the view fingerprint, in scores
+    OWNER_DELAY_MS_MAX = 1000,
+    OWNER_RECHECK_MS = 3000, // delay, plus up to 1 s of jitter, before re-ranking a job that was taken over
 };
 
 struct owner_rank {
     struct node_id nodes[OWNER_KEEPER_COUNT]; // the first is the owner
     size_t count;
-    bool nobody_eligible; // keepers there are, but none of them may run the job
+    bool none_eligible; // there are replicas, but none of them may run the job
 };
 
-// Jobs stand in line until it is worked out whose they are; first come, first served. After a change of
-// membership that is all of them, and no step may take so long that the others hear nothing of this node.
-// Until its turn a job stays whose it was: nobody becomes owner but by `take`, which asks who was it.
+// FIFO queue of jobs whose owner must be recomputed. A membership change queues all jobs, so the work is
+// spread over steps to keep this node responsive to probes. A queued job keeps its current owner, which is
+// safe because ownership changes only through a takeover.
 struct owners {
-    uint32_t *line; // owned: indexes of jobs, from `next` to `end`
+    uint32_t *queue; // owned; job indexes, valid from `next` to `end`
     size_t next, end, capacity;
-    struct hash print; // of what was known of the nodes at the last look
-    uint64_t again_ms; // monotonic: no look at members that change before
+    struct hash fingerprint; // fingerprint of the membership view at the last check
+    uint64_t next_ms;        // earliest monotonic time at which membership changes are checked again
     struct owner_view view;
 };
 
-// Who owns and keeps the job, as seen from here; nodes in `without` are thought away.
+// Computes the job's owner and replicas in this node's view, ignoring the nodes in `without`.
 void owner_rank(struct jobs *jobs, const struct job *job, const struct node_id *without, size_t without_count,
                 struct owner_rank *ret_rank);
-// Does a node that may run the job come before this one? Much cheaper than all of the order.
+// Returns true if an eligible node ranks ahead of this one. Much cheaper than owner_rank().
 bool owner_is_another(struct jobs *jobs, const struct job *job);
-bool owner_is_keeper(struct jobs *jobs, const struct job *job); // this node; a no comes as quickly
-// Is it for this node of the view to see to the job? As cheap.
+bool owner_is_keeper(struct jobs *jobs, const struct job *job); // true if this node is a replica
+// Returns true if `node` should own the job. Much cheaper than owner_rank().
 bool owner_is(struct jobs *jobs, const struct job *job, const struct owner_view_node *node);
-// May this node of the view run the job now?
+// Returns true if `node` is currently eligible to run the job.
 bool owner_may_run(const struct job *job, const struct jobs_reach *reach, const struct owner_view_node *node);
-// Stands among the first of the order when nobody is thought dead: it may hold records of the job.
-bool owner_may_keep(const struct jobs *jobs, const struct job *job, const struct node_id *id);
+// Returns true if the node may hold records of the job, because it would be a replica if no node were dead.
+bool owner_may_store(const struct jobs *jobs, const struct job *job, const struct node_id *id);
 
-// A job that goes by the calendar belongs where the clock is trusted, and right enough for it.
+// Returns true if the job does not need a clock, or the node's clock is trusted and accurate enough for it.
 bool owner_trusts_clock(const struct jobs *jobs, const struct job *job, const struct node_id *id);
-// Nor does a node own a job whose time zone it does not know.
+// Returns true if the node knows the job's time zone, which is required to own the job.
 bool owner_knows_zone(const struct jobs *jobs, const struct job *job, const struct node_id *id);
 // Returns why the clock of node `id`, called `name` in the reason, keeps the node from owning the job.
 struct reason owner_explain_clock(const struct jobs *jobs, const struct job *job, const struct node_id *id,
@@ -67,12 +67,12 @@ struct reason owner_explain_clock(const struct jobs *jobs, const struct job *job
 struct reason owner_explain(const struct jobs *jobs, const struct job *job);
 
 void owners_deinit(struct owners *owners);
-// Something that ownership depends on has changed for this job: in line, unless it stands there. For all jobs
-// at once that is owner_all (ownership/owner_follow.h), which works off the line as well.
-void owner_job(struct jobs *jobs, struct job *job);
-bool owner_has_work(const struct jobs *jobs); // some job stands in line
-// Somebody took the job, or told this owner of it what it did not know: it looks at it again in a while.
-void owner_look_later(struct jobs *jobs, struct job *job);
-void owner_cancel_recheck(struct job *job); // undoes owner_look_later()
+// Queues the job for re-ranking unless it is already queued. owner_all() (ownership/owner_follow.h) does this
+// for all jobs and also processes the queue.
+void owner_enqueue(struct jobs *jobs, struct job *job);
+bool owner_has_work(const struct jobs *jobs); // true if any job is queued for re-ranking
+// Schedules re-ranking in a few seconds, after another node took the job over or reported unknown records.
+void owner_recheck_later(struct jobs *jobs, struct job *job);
+void owner_cancel_recheck(struct job *job); // undoes owner_recheck_later()
 
 #endif

@@ -18,7 +18,7 @@
 
 enum {
     EXPLAIN_NODE_MAX = 4,
-    EXPLAIN_GUESS_MAX = 64, // words compared for "did you mean": this is done for each job, in a step
+    EXPLAIN_GUESS_MAX = 64, // limit on "did you mean" comparisons, which are made for every job
 };
 
 struct explaining {
@@ -26,17 +26,17 @@ struct explaining {
     const struct job *job;
     const struct definition *definition;
     struct reason causes;
-    size_t told, left;
+    size_t shown, omitted;
 };
 
 static void add(struct explaining *explaining, struct reason cause)
 {
-    if (explaining->told == EXPLAIN_NODE_MAX) {
-        explaining->left++;
+    if (explaining->shown == EXPLAIN_NODE_MAX) {
+        explaining->omitted++;
         return;
     }
     reason_append(&explaining->causes, cause.packed);
-    explaining->told++;
+    explaining->shown++;
 }
 
 static const struct label *find_missing(const struct directory_node *node, const struct labels *wanted)
@@ -68,7 +68,8 @@ struct reason owner_explain_clock(const struct jobs *jobs, const struct job *job
     return reason_make(REASON_NODE_CLOCK_IMPRECISE, name, error_ms, job->spec.max_clock_error_ms);
 }
 
-// Of those that may run it, does nobody know its time zone? Then one sentence tells it all.
+// Returns true if there are eligible nodes but none knows the job's time zone, so that one reason covers them
+// all.
 static bool is_zone_unknown(const struct jobs *jobs, const struct job *job)
 {
     size_t unknown_count = 0;
@@ -86,14 +87,15 @@ static struct reason explain_node(const struct explaining *explaining, const str
 {
     const struct jobs *jobs = explaining->jobs;
     const struct label *missing = find_missing(node, &explaining->definition->where);
-    const struct resources_item *lack = jobs_find_lack(jobs->fleet, explaining->definition, &node->id);
+    const struct resources_item *shortage =
+        jobs_find_shortage(jobs->fleet, explaining->definition, &node->id);
     bool is_self = node_id_equal(&node->id, &jobs->self->id);
     if (missing)
         return reason_make(REASON_NODE_LACKS_LABEL, node->name, missing->key, missing->value);
-    if (lack) {
+    if (shortage) {
         char amount[RESOURCES_TEXT_ROOM];
-        resources_print(lack, true, amount);
-        return reason_make(REASON_NODE_LACKS_RESOURCE, node->name, lack->name, amount);
+        resources_print(shortage, true, amount);
+        return reason_make(REASON_NODE_LACKS_RESOURCE, node->name, shortage->name, amount);
     }
     if (!definition_allows_name(explaining->definition, node->name))
         return reason_make(REASON_NODE_RULED_OUT, node->name);
@@ -125,7 +127,7 @@ static void add_guess(struct explaining *explaining, const struct typo *typo)
         reason_append(&explaining->causes, reason_make(REASON_DID_YOU_MEAN, typo->meant).packed);
 }
 
-// A name that some node once had is no slip of the fingers.
+// Explains an unknown node name. Suggests a similar name only if no node has ever had this one.
 static void explain_name(struct explaining *explaining)
 {
     const struct jobs *jobs = explaining->jobs;
@@ -141,7 +143,7 @@ static void explain_name(struct explaining *explaining)
     add_guess(explaining, &typo);
 }
 
-// False: some member has the label.
+// Explains a label that no node has, with a suggestion. Returns false if some node does have it.
 static bool explain_label(struct explaining *explaining, const struct label *wanted)
 {
     const struct jobs *jobs = explaining->jobs;
@@ -164,7 +166,7 @@ static bool explain_label(struct explaining *explaining, const struct label *wan
     return true;
 }
 
-// Those that would match come first: they are what people wait for.
+// Nodes whose labels match the job are listed first, because they matter most to the user.
 struct reason owner_explain(const struct jobs *jobs, const struct job *job)
 {
     const struct definition *definition = jobs_definition(jobs, job);
@@ -186,7 +188,7 @@ struct reason owner_explain(const struct jobs *jobs, const struct job *job)
         }
     if (!is_known && definition->node[0])
         explain_name(&explaining);
-    if (explaining.left)
-        reason_append(&explaining.causes, reason_make(REASON_MORE_NODES, explaining.left).packed);
+    if (explaining.omitted)
+        reason_append(&explaining.causes, reason_make(REASON_MORE_NODES, explaining.omitted).packed);
     return explaining.causes;
 }

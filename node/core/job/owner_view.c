@@ -14,9 +14,9 @@
 
 #include <string.h>
 
-// When a node that came back into this view may own again; 0: it may now. Those that were there when this
-// node itself came are no newcomers. This node asks itself nothing: if somebody took its jobs while it was
-// away, its `take` is refused, and then it waits (ownership/takeover.c).
+// Returns when a node that came back online may own jobs again, or 0 if it may now. Nodes seen right after
+// our own start are not delayed. Neither is this node: if its jobs moved while it was offline, its takeover
+// is refused and it waits then (ownership/takeover.c).
 static uint64_t returning_until_ms(const struct jobs *jobs, const struct members_node *member)
 {
     if (!member || member->heard_since_ms <= jobs->fleet->returned_ms + OWNER_SETTLE_MS)
@@ -37,23 +37,23 @@ static void add(struct jobs *jobs, struct owner_view *view, const struct directo
                                      .clock_error_ms = fleet_clock_error_ms(jobs->fleet, &entry->id),
                                      .trusts_clock = fleet_trusts_clock(jobs->fleet, &entry->id, 0),
                                      .takes_work = fleet_may_own(jobs->fleet, &entry->id),
-                                     .keeps = fleet_keeps(jobs->fleet, &entry->id),
+                                     .can_store = fleet_can_store(jobs->fleet, &entry->id),
                                      .is_returning = until_ms > 0};
     memcpy(node->rank.salt, entry->salt, sizeof node->rank.salt);
     if (until_ms)
         jobs->fleet->recheck_ms = MIN_OF(jobs->fleet->recheck_ms, until_ms);
 }
 
-static void print_member(const struct jobs *jobs, const struct members_node *member, struct hasher *hasher)
+static void hash_member(const struct jobs *jobs, const struct members_node *member, struct hasher *hasher)
 {
     bool is_counted = members_is_counted(member);
     hasher_add(hasher, member->id.b, sizeof member->id.b);
-    bool keeps = member->storage != MEMBER_STORAGE_FAILED;
-    hasher_add_u64(hasher, (uint64_t)member->clock_error_ms << 5 | (uint64_t)keeps << 4 |
+    bool can_store = member->storage != MEMBER_STORAGE_FAILED;
+    hasher_add_u64(hasher, (uint64_t)member->clock_error_ms << 5 | (uint64_t)can_store << 4 |
                                (uint64_t)member->clock_trusted << 3 | (uint64_t)member->takes_work << 2 |
                                (uint64_t)is_counted << 1 |
                                (uint64_t)(!is_counted && fleet_is_gone(jobs->fleet, &member->id)));
-    hasher_add_u64(hasher, member->heard_since_ms); // it may have been away for a moment only
+    hasher_add_u64(hasher, member->heard_since_ms); // changes even after a very short absence
     hasher_add_u64(hasher, member->zones.knows_none);
     hasher_add(hasher, (const uint8_t *)member->zones.unknown, sizeof member->zones.unknown);
     for (size_t i = 0; i < member->capacity.count; i++) {
@@ -62,7 +62,7 @@ static void print_member(const struct jobs *jobs, const struct members_node *mem
     }
 }
 
-struct hash owner_view_print(const struct jobs *jobs)
+struct hash owner_view_hash(const struct jobs *jobs)
 {
     const struct members *members = gossip_members(jobs->fleet->gossip);
     struct hasher hasher;
@@ -74,7 +74,7 @@ struct hash owner_view_print(const struct jobs *jobs)
                                 (uint64_t)fleet_takes_work(jobs->fleet));
     for (size_t i = 0; i < members->count; i++)
         if (!members_is_self(members, members->nodes[i]))
-            print_member(jobs, members->nodes[i], &hasher);
+            hash_member(jobs, members->nodes[i], &hasher);
     return hasher_finish(&hasher);
 }
 
@@ -88,7 +88,7 @@ const struct owner_view *owner_view_get(struct jobs *jobs)
                                        .clock_error_ms = clock_error_ms(jobs->self),
                                        .takes_work = fleet_takes_work(jobs->fleet),
                                        .trusts_clock = clock_is_trusted(jobs->self),
-                                       .keeps = fleet_keeps(jobs->fleet, &jobs->self->id)};
+                                       .can_store = fleet_can_store(jobs->fleet, &jobs->self->id)};
     if (view->count && memcmp(&key, &view->key, sizeof key) == 0)
         return view;
     view->key = key;

@@ -1,7 +1,7 @@
-// owner_view.h - who may own and keep jobs, as far as no job bears on it: worked out once, not for each job.
+// owner_view.h - cached per-node inputs to owner ranking that do not depend on the job.
 //
-// A change of membership makes this node rank all its jobs anew. What costs most of that (who is counted,
-// takes work, trusts its clock, came back a moment ago) is the same for all of them.
+// A membership change makes this node re-rank all jobs. The most expensive inputs (whether a node is counted,
+// accepts work, trusts its clock or has just returned) are the same for every job, so they are computed once.
 #ifndef NODE_CORE_JOB_OWNER_VIEW_H
 #define NODE_CORE_JOB_OWNER_VIEW_H
 
@@ -10,32 +10,32 @@
 
 struct jobs;
 
-struct owner_view_node { // counted: heard, not dead, no doubt about its key
+struct owner_view_node { // a counted node: seen, not dead, and with a valid key
     const struct directory_node *entry;
     struct rendezvous_node rank;
-    const struct member_zones *zones; // that it does not know
+    const struct member_zones *zones; // the time zones that the node lacks
     uint32_t clock_error_ms;
     bool trusts_clock;
     bool takes_work;
-    bool keeps;        // its disk is not broken
-    bool is_returning; // it came back a moment ago: it keeps, and owns only where nobody else may
+    bool can_store;    // the node's disk has not failed
+    bool is_returning; // just back online: acts as a replica, and owns jobs only as a last resort
 };
 
 struct owner_view {
-    struct owner_view_node *nodes; // owned, by id; what they point to is borrowed
+    struct owner_view_node *nodes; // owned, sorted by id; the pointers inside are borrowed
     size_t count, capacity;
-    const struct owner_view_node *own; // among them; NULL: this node does not count
-    // What it was made of: where that is the same, so is the view.
+    const struct owner_view_node *own; // this node's entry, or NULL if this node is not counted
+    // Cache key: the view is rebuilt when any of these inputs changes.
     struct owner_view_key {
         uint64_t now_ms, members, directory, returned_ms, clock_error_ms;
-        uint64_t takes_work, trusts_clock, keeps;
+        uint64_t takes_work, trusts_clock, can_store;
     } key;
 };
 
-// A hash over all that gossip tells of the nodes and that bears on the jobs of anybody. Members change all
-// the time; as long as this stays, no job needs a look.
-struct hash owner_view_print(const struct jobs *jobs);
-// The view at this moment. Use it at once.
+// Returns a hash of all node state that affects ownership. Membership changes often, but jobs need re-ranking
+// only when this hash changes.
+struct hash owner_view_hash(const struct jobs *jobs);
+// Returns the current view. The next call may invalidate it.
 const struct owner_view *owner_view_get(struct jobs *jobs);
 
 #endif

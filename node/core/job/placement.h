@@ -1,10 +1,10 @@
-// placement.h - on which node an attempt is to run, as its owner sees it.
+// placement.h - placement: the owner's choice of the node that executes an attempt.
 //
-// Of the nodes that may run the job, and that an order or a rolling part names if it does, the best is: one
-// that is not suspected; under `retry_on: other` one where it has not failed; one that has a slot free; the
-// one with the fewest other parts of the same due time; the one that the job prefers; the owner itself,
-// unless it is a part; the first by rendezvous hashing. Under `spread: N` a node has at most one part. The
-// preferred node is waited for: it never counts as full, and of what waits there only parts go elsewhere.
+// Candidates are the nodes that may run the job, restricted to any that a run request or a rolling task
+// names. They are ranked by these criteria, in order: not suspected; has not failed this run (`retry_on:
+// other`); has a free slot; has the fewest other tasks of this run; is the job's preferred node; is the owner
+// (except for tasks); rendezvous hash. With `spread: N` a node gets at most one task. The preferred node
+// never counts as full, and only tasks are moved away from its queue.
 #ifndef NODE_CORE_JOB_PLACEMENT_H
 #define NODE_CORE_JOB_PLACEMENT_H
 
@@ -14,22 +14,23 @@
 struct job;
 struct jobs;
 
-struct placement_wish {
+struct placement_request {
     const struct known_key *key;
-    const struct node_id *declined; // they have just said no: any other is better
+    const struct node_id *declined; // nodes that just declined the attempt; ranked last
     size_t declined_count;
-    bool is_relief; // the owner could run it, but is busy: only another node with a slot free will do
+    bool is_offload; // the owner is busy and wants to offload; only another node with a free slot qualifies
 };
 
-// Is there more to it than that the owner runs it?
+// Returns true if the attempt needs a placement decision instead of simply running on the owner.
 bool placement_is_needed(const struct jobs *jobs, const struct job *job, const struct known_key *key,
                          uint32_t attempt);
-// False: no node will do.
-bool placement_choose(struct jobs *jobs, const struct job *job, const struct placement_wish *wish,
+// Chooses the best node for the attempt. Returns false if no node qualifies.
+bool placement_choose(struct jobs *jobs, const struct job *job, const struct placement_request *request,
                       struct node_id *ret_node);
 // Returns why the occurrence cannot be placed on any node.
 struct reason placement_explain(const struct jobs *jobs, const struct job *job, const struct known_key *key);
-// May an order that names nodes be carried out on this one? True of all that no such order made due.
-bool placement_is_ordered(const struct jobs *jobs, const struct known_key *key, const struct node_id *node);
+// Returns false if the occurrence comes from a run request that names specific nodes and `node` is not one of
+// them.
+bool placement_allows(const struct jobs *jobs, const struct known_key *key, const struct node_id *node);
 
 #endif

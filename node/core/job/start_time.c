@@ -17,8 +17,9 @@ bool start_time_is_caught_up(const struct known_key *key, int64_t claimed_ms)
     return key->due_ms && hash_is_zero(&key->cause) && key->due_ms + START_TIME_LATE_MS < claimed_ms;
 }
 
-// An order may be for later. When the table has forgotten it, that time is long past.
-static int64_t ordered_ms(const struct jobs *jobs, const struct known_key *key)
+// Returns the earliest start time of a run request, or 0 if the request is so old that the table has dropped
+// it.
+static int64_t requested_ms(const struct jobs *jobs, const struct known_key *key)
 {
     const struct table_record *record =
         table_find_record(&jobs->self->table, &(struct record_id){key->cause});
@@ -29,19 +30,19 @@ static int64_t ordered_ms(const struct jobs *jobs, const struct known_key *key)
     return order.not_before_ms;
 }
 
-// INT64_MAX: nothing is known of it.
+// Returns the wall time at which the occurrence became due, or INT64_MAX if the occurrence is unknown.
 static int64_t became_due_ms(const struct jobs *jobs, const struct job *job, const struct known_key *key)
 {
     if (hash_is_zero(&key->cause))
         return key->due_ms;
-    const struct known_due *due = known_find(&job->known, key);
+    const struct known_due *due = known_find(&job->attempts, key);
     int64_t first_ms = INT64_MAX;
     for (size_t i = 0; due && i < due->attempt_count; i++) {
         const struct known_attempt *attempt = &due->attempts[i];
         int64_t at_ms = attempt->claimed_ms ? attempt->claimed_ms : attempt->ended_ms;
         first_ms = MIN_OF(first_ms, at_ms);
     }
-    return MAX_OF(first_ms, ordered_ms(jobs, key));
+    return MAX_OF(first_ms, requested_ms(jobs, key));
 }
 
 int64_t start_time_limit_ms(const struct jobs *jobs, const struct job *job, const struct known_key *key)
@@ -62,21 +63,22 @@ int64_t start_time_deadline_ms(const struct jobs *jobs, const struct job *job, c
     return expires_ms ? MIN_OF(key->due_ms + (int64_t)expires_ms, limit_ms) : limit_ms;
 }
 
-bool start_time_is_over(const struct jobs *jobs, const struct job *job, const struct known_key *key)
+bool start_time_is_expired(const struct jobs *jobs, const struct job *job, const struct known_key *key)
 {
-    const struct known_due *due = known_find(&job->known, key);
+    const struct known_due *due = known_find(&job->attempts, key);
     bool has_begun = due && known_last_ended(due);
     return jobs->self->wall_ms >
            (has_begun ? start_time_limit_ms(jobs, job, key) : start_time_deadline_ms(jobs, job, key));
 }
 
-const char *start_time_why_over(const struct jobs *jobs, const struct job *job, const struct known_key *key)
+const char *start_time_why_expired(const struct jobs *jobs, const struct job *job,
+                                   const struct known_key *key)
 {
     return jobs->self->wall_ms > start_time_limit_ms(jobs, job, key) ? REASON_CONST(TOTAL_LIMIT_BEFORE_START)
                                                                      : REASON_CONST(DEADLINE_PASSED);
 }
 
-// What of a span from an instant on lies before the deadline.
+// Limits `span_ms` to half of the time between `from_ms` and the deadline.
 static uint64_t bounded_ms(const struct jobs *jobs, const struct job *job, const struct known_key *key,
                            int64_t from_ms, uint64_t span_ms)
 {

@@ -1,13 +1,13 @@
-// start_time.h - when a due time starts that is not started when it is due: jitter, spread and deadline.
+// start_time.h - computes when an attempt may start: jitter, catch-up spread and deadlines.
 //
-// Jitter moves every start of a job by the same span, between nothing and what the definition allows: by hash
-// of the job and, for jobs that each node sees to itself, of the node. A hand-off does not change it. What is
-// caught up is spread over a span of its own, counted from its claim and by hash of job and node, so that a
-// fleet that comes back does not start everything at once. Nothing ever starts before it is due.
+// Jitter delays every start of a job by a constant offset, up to the definition's maximum. The offset is a
+// hash of the job (and of the node, for per-node jobs), so a takeover does not change it. Catch-up runs are
+// spread over a separate window, counted from the claim and hashed from job and node, so that a recovering
+// fleet does not start everything at once. Nothing starts before its due time.
 //
-// A trigger `at` may have a deadline, and nothing that was due by it begins later than that: not what was
-// claimed before the machine stood still, not what waited in a queue, not what is run again because it was
-// lost. Both spans end halfway to the deadline. Only a retry may follow one that began in time.
+// An `at` trigger may have a deadline after which its occurrence no longer starts, whether it was delayed by
+// a suspended machine or a queue, or is rerun after being lost. Jitter and spread use at most half of the
+// time left until the deadline. Only the retry of an attempt that started in time may start later.
 #ifndef NODE_CORE_JOB_START_TIME_H
 #define NODE_CORE_JOB_START_TIME_H
 
@@ -19,27 +19,31 @@ struct jobs;
 struct known_key;
 
 enum {
-    START_TIME_LATE_MS = 5000, // what is claimed later than this after its due time is caught up
+    START_TIME_LATE_MS = 5000, // a claim made this long after the due time counts as catch-up
 };
 
-// Wall time from which the first attempt starts that was first claimed at `claimed_ms`.
+// Returns the wall time at which the first attempt may start, given that it was first claimed at
+// `claimed_ms`.
 int64_t start_time_ms(const struct jobs *jobs, const struct job *job, const struct known_key *key,
                       int64_t claimed_ms);
-// And the earliest it could have been on any node; `claimed_ms` where it has no due time.
+// Returns the earliest possible start on any node: due time plus jitter, or `claimed_ms` for a non-calendar
+// run.
 int64_t start_time_first_ms(const struct jobs *jobs, const struct job *job, const struct known_key *key,
                             int64_t claimed_ms);
-// Wall time after which it does not begin any more; INT64_MAX: none.
+// Returns the wall time after which the occurrence may no longer start, or INT64_MAX if there is no deadline.
 int64_t start_time_deadline_ms(const struct jobs *jobs, const struct job *job, const struct known_key *key);
-// Has that passed, and it did not begin?
-bool start_time_is_over(const struct jobs *jobs, const struct job *job, const struct known_key *key);
-// Was it claimed too late for a start on time?
+// Returns true if it is too late to start: past the deadline for a first attempt, or the total limit for a
+// retry.
+bool start_time_is_expired(const struct jobs *jobs, const struct job *job, const struct known_key *key);
+// Returns true if the occurrence was claimed so late that it counts as a catch-up run.
 bool start_time_is_caught_up(const struct known_key *key, int64_t claimed_ms);
 
-// The end of its total limit: no attempt begins after it, so the deadline is no later, and one that runs is
-// ended (schedule/ending.h). It counts from the due time; for what happened or was ordered, from the first
-// claim. INT64_MAX: it has none.
+// Returns the wall time at which the occurrence's total time limit expires, or INT64_MAX if it has none.
+// After that no attempt starts and a running one is stopped (schedule/ending.h). The limit counts from the
+// due time, or from the first claim for events and manual runs.
 int64_t start_time_limit_ms(const struct jobs *jobs, const struct job *job, const struct known_key *key);
-// For the verdict on one that is over.
-const char *start_time_why_over(const struct jobs *jobs, const struct job *job, const struct known_key *key);
+// Returns the reason for the skip record of an occurrence that is too late to start.
+const char *start_time_why_expired(const struct jobs *jobs, const struct job *job,
+                                   const struct known_key *key);
 
 #endif

@@ -32,7 +32,7 @@ void story_write(struct self *self, const struct job *job, const struct known_ke
 
 // The node's id is stored in place of the occurrence, so `why` filters the entry out. Hundreds of nodes log
 // the same change at once and would crowd out the entries about the run.
-void story_add_sight(struct self *self, enum reason_code code, const struct node_id *node, const char *name)
+void story_add_member(struct self *self, enum reason_code code, const struct node_id *node, const char *name)
 {
     const struct reason entry = reason_make(code, name);
     struct effect_write write = line_of(self, entry.packed);

@@ -19,11 +19,11 @@ void story_write(struct self *self, const struct job *job, const struct known_ke
 #define story_add(self, job, key, ...) story_write(self, job, key, reason_make(__VA_ARGS__).packed)
 // Logs that another node was lost, has left or is back; `code` is the matching REASON_LOG_NODE_*. `why` does
 // not show these entries.
-void story_add_sight(struct self *self, enum reason_code code, const struct node_id *node, const char *name);
+void story_add_member(struct self *self, enum reason_code code, const struct node_id *node, const char *name);
 
 // Returns the category under which the timeline shows an entry.
 enum control_story_kind story_kind(const char *entry);
-// Returns the other node of an entry from story_add_sight, and zero for any other entry.
+// Returns the other node of an entry from story_add_member, and zero for any other entry.
 struct node_id story_about(const struct event_story *story);
 
 #endif

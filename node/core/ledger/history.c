@@ -8,31 +8,31 @@
 #include <stdlib.h>
 #include <string.h>
 
-void history_deinit(struct history *gather)
+void history_deinit(struct history *history)
 {
-    for (size_t i = 0; i < gather->count; i++) {
-        struct history_due *due = &gather->items[i];
+    for (size_t i = 0; i < history->count; i++) {
+        struct history_due *due = &history->items[i];
         for (size_t k = 0; k < due->run_count; k++)
             free(due->runs[k].reason);
         free(due->runs);
         free(due->reason);
     }
-    free(gather->items);
-    *gather = (struct history){0};
+    free(history->items);
+    *history = (struct history){0};
 }
 
-static struct history_due *due_of(struct history *gather, const struct ledger_occurrence *occurrence,
+static struct history_due *due_of(struct history *history, const struct ledger_occurrence *occurrence,
                                   int64_t due_ms, uint64_t count)
 {
     struct known_key key = known_key_of(occurrence, due_ms);
-    assert(count > 0); // 0 marks what is to be removed (history_stretch.c)
-    for (size_t i = gather->count; i-- > 0;) {
-        struct history_due *due = &gather->items[i];
+    assert(count > 0); // a count of 0 marks a row for removal (history_stretch.c)
+    for (size_t i = history->count; i-- > 0;) {
+        struct history_due *due = &history->items[i];
         if (due->count == count && due->life == occurrence->life && known_key_compare(&due->key, &key) == 0 &&
             strcmp(due->job, occurrence->job) == 0)
             return due;
     }
-    struct history_due *due = APPEND(gather->items, gather->count, gather->capacity);
+    struct history_due *due = APPEND(history->items, history->count, history->capacity);
     *due = (struct history_due){.life = occurrence->life, .key = key, .count = count, .last_due_ms = due_ms};
     memcpy(due->job, occurrence->job, sizeof due->job);
     return due;
@@ -51,21 +51,21 @@ static struct history_run *run_of(struct history_due *due, const struct row_run 
     return added;
 }
 
-// The bit of a source; 0 when there are too many to count.
-static uint64_t bit_of(struct history *gather, const struct node_id *source)
+// Returns the source's bit in the holder masks, or 0 if there are too many sources.
+static uint64_t bit_of(struct history *history, const struct node_id *source)
 {
     size_t at = 0;
-    while (at < gather->source_count && !node_id_equal(&gather->sources[at], source))
+    while (at < history->source_count && !node_id_equal(&history->sources[at], source))
         at++;
     if (at == HISTORY_SOURCE_MAX)
         return 0;
-    if (at == gather->source_count)
-        gather->sources[gather->source_count++] = *source;
+    if (at == history->source_count)
+        history->sources[history->source_count++] = *source;
     return UINT64_C(1) << at;
 }
 
-// Of two records of one rank the later tells, whichever disk answered first.
-static void note_claim(struct history_run *run, const struct event_row *row, uint64_t holder)
+// Applies a claim to a run. The later claim wins, so the result does not depend on the order of replies.
+static void apply_claim(struct history_run *run, const struct event_row *row, uint64_t holder)
 {
     run->claim_holders |= holder;
     if (row->is.claim.at_ms < run->claimed_ms)
@@ -75,7 +75,8 @@ static void note_claim(struct history_run *run, const struct event_row *row, uin
     run->claimed_ms = row->is.claim.at_ms;
 }
 
-static void note_result(struct history_run *run, const struct event_row *row, uint32_t index, uint64_t holder)
+static void apply_result(struct history_run *run, const struct event_row *row, uint32_t index,
+                         uint64_t holder)
 {
     const struct ledger_result *result = &row->is.result;
     if (result->status < run->status)
@@ -95,37 +96,37 @@ static void note_result(struct history_run *run, const struct event_row *row, ui
     run->reason = base_copy_text(result->reason);
 }
 
-static void note_verdict(struct history *gather, const struct event_row *row, uint64_t holder)
+static void apply_skip(struct history *history, const struct event_row *row, uint64_t holder)
 {
     const struct ledger_verdict *verdict = &row->is.verdict;
     struct history_due *due =
-        due_of(gather, &verdict->occurrence, verdict->occurrence.due_ms, verdict->count);
+        due_of(history, &verdict->occurrence, verdict->occurrence.due_ms, verdict->count);
     if (verdict->status < due->verdict)
         return;
     due->verdict_holders = verdict->status > due->verdict ? holder : due->verdict_holders | holder;
     if (verdict->status == due->verdict && verdict->at_ms < due->at_ms)
         return;
     due->verdict = verdict->status;
-    due->judge = row->signer;
+    due->skipped_by = row->signer;
     due->last_due_ms = verdict->last_due_ms;
     due->at_ms = verdict->at_ms;
     free(due->reason);
     due->reason = base_copy_text(verdict->reason);
 }
 
-void history_row(struct history *gather, const struct event_row *row, const struct node_id *source)
+void history_row(struct history *history, const struct event_row *row, const struct node_id *source)
 {
-    uint64_t holder = bit_of(gather, source);
+    uint64_t holder = bit_of(history, source);
     struct row_run named;
     for (uint32_t i = 0; row_run(row, i, &named); i++) {
-        struct history_run *run = run_of(due_of(gather, row_occurrence(row), named.due_ms, 1), &named);
+        struct history_run *run = run_of(due_of(history, row_occurrence(row), named.due_ms, 1), &named);
         if (row->kind == EVENT_ROW_CLAIM)
-            note_claim(run, row, holder);
+            apply_claim(run, row, holder);
         else
-            note_result(run, row, i, holder);
+            apply_result(run, row, i, holder);
     }
     if (row->kind == EVENT_ROW_VERDICT)
-        note_verdict(gather, row, holder);
+        apply_skip(history, row, holder);
 }
 
 static int64_t own_time_ms(const struct history_due *due)
@@ -137,11 +138,11 @@ static int64_t own_time_ms(const struct history_due *due)
 
 int64_t history_time_ms(const struct history_due *due)
 {
-    return due->is_part ? due->whole_ms : own_time_ms(due);
+    return due->is_task ? due->parent_ms : own_time_ms(due);
 }
 
-// Equal: they differ in their targets alone.
-static int compare_kin(const struct history_due *left, const struct history_due *right)
+// Compares two rows, ignoring their targets, so that a fan-out run and its tasks compare equal.
+static int compare_parent(const struct history_due *left, const struct history_due *right)
 {
     struct known_key key = right->key;
     int order = strcmp(left->job, right->job);
@@ -151,36 +152,36 @@ static int compare_kin(const struct history_due *left, const struct history_due 
     return order ? order : known_key_compare(&left->key, &key);
 }
 
-// The whole has no target, and comes first.
-static int by_kin(const void *a, const void *b)
+// Groups tasks after their fan-out run, which sorts first because its target is zero.
+static int by_parent(const void *a, const void *b)
 {
     const struct history_due *left = a, *right = b;
-    int order = compare_kin(left, right);
+    int order = compare_parent(left, right);
     return order ? order : memcmp(&left->key.target, &right->key.target, sizeof left->key.target);
 }
 
-static void find_parts(struct history *gather)
+static void group_tasks(struct history *history)
 {
-    struct history_due *whole = NULL;
-    qsort(gather->items, gather->count, sizeof *gather->items, by_kin);
-    for (struct history_due *due = gather->items; due < gather->items + gather->count; due++) {
+    struct history_due *parent = NULL;
+    qsort(history->items, history->count, sizeof *history->items, by_parent);
+    for (struct history_due *due = history->items; due < history->items + history->count; due++) {
         bool has_target = !node_id_is_zero(&due->key.target);
-        due->part_count = 0;
-        due->is_part = has_target && whole && due->count == 1 && compare_kin(whole, due) == 0;
-        if (due->is_part) {
-            due->whole_ms = own_time_ms(whole);
-            whole->part_count++;
+        due->task_count = 0;
+        due->is_task = has_target && parent && due->count == 1 && compare_parent(parent, due) == 0;
+        if (due->is_task) {
+            due->parent_ms = own_time_ms(parent);
+            parent->task_count++;
         } else if (!has_target && due->run_count) {
-            whole = due;
+            parent = due;
         }
     }
 }
 
-// Numbered parts go by their numbers, which their targets do too; those of a rollout as they had their turn.
-static int64_t turn_ms(const struct history_due *due)
+// Returns the sort key within a fan-out run. Rolling tasks sort by claim time; shards tie and sort by target.
+static int64_t task_rank(const struct history_due *due)
 {
-    if (!due->is_part || parts_place_of(&due->key.target).number)
-        return due->part_count ? -1 : 0;
+    if (!due->is_task || parts_place_of(&due->key.target).number)
+        return due->task_count ? -1 : 0;
     return due->run_count ? due->runs[0].claimed_ms : due->at_ms;
 }
 
@@ -190,20 +191,20 @@ static int newest_first(const void *a, const void *b)
     int64_t left_ms = history_time_ms(left), right_ms = history_time_ms(right);
     if (left_ms != right_ms)
         return left_ms > right_ms ? -1 : 1;
-    int order = compare_kin(left, right);
+    int order = compare_parent(left, right);
     if (!order)
-        order = (left->is_part || left->part_count) - (right->is_part || right->part_count);
+        order = (left->is_task || left->task_count) - (right->is_task || right->task_count);
     if (!order)
-        order = (turn_ms(left) > turn_ms(right)) - (turn_ms(left) < turn_ms(right));
-    return order ? order : by_kin(a, b);
+        order = (task_rank(left) > task_rank(right)) - (task_rank(left) < task_rank(right));
+    return order ? order : by_parent(a, b);
 }
 
-void history_sort(struct history *gather)
+void history_sort(struct history *history)
 {
-    if (!gather->count)
+    if (!history->count)
         return;
-    find_parts(gather);
-    qsort(gather->items, gather->count, sizeof *gather->items, newest_first);
+    group_tasks(history);
+    qsort(history->items, history->count, sizeof *history->items, newest_first);
 }
 
 // True if the owner claimed the attempt for itself and then dispatched it to another node, so it never ran.
@@ -226,14 +227,14 @@ bool history_has_open_attempt(const struct history_due *due)
     return due->run_count > 0;
 }
 
-// What was tried again is what it came to in the end, but never less. A part is its latest attempt: that is
-// what its whole waits for.
+// Returns true if `run` decides the outcome instead of `earlier`. A retry replaces an earlier attempt unless
+// its status is lower. For a task the latest attempt counts, because the fan-out run waits for that one.
 static bool decides_over(const struct history_due *due, const struct history_run *run,
                          const struct history_run *earlier)
 {
-    bool is_last_word = run->status == LEDGER_OPEN ? due->is_part && due->verdict == LEDGER_OPEN
-                                                   : due->is_part || run->status >= earlier->status;
-    if (is_last_word && earlier->status != LEDGER_OK && run->attempt > earlier->attempt)
+    bool is_final = run->status == LEDGER_OPEN ? due->is_task && due->verdict == LEDGER_OPEN
+                                               : due->is_task || run->status >= earlier->status;
+    if (is_final && earlier->status != LEDGER_OK && run->attempt > earlier->attempt)
         return true;
     return run->status > earlier->status || (run->status == earlier->status && run->status == LEDGER_OPEN);
 }
@@ -276,7 +277,7 @@ size_t history_duplicate_count(const struct history_due *due)
     size_t ran = 0;
     for (size_t i = 0; i < due->run_count; i++)
         ran += due->runs[i].status >= LEDGER_TIMEOUT || due->runs[i].is_live;
-    // Attempts that follow a failure are no duplicates.
+    // Retries after a failure are not duplicates.
     size_t retries = 0;
     for (size_t i = 1; i < due->run_count; i++)
         retries += due->runs[i].attempt > due->runs[i - 1].attempt && due->runs[i - 1].status < LEDGER_OK &&

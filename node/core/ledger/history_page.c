@@ -21,13 +21,13 @@ void history_page_free(struct history_page *page)
 {
     if (!page)
         return;
-    for (size_t i = 0; i < HISTORY_PAGE_PILE_COUNT; i++)
-        history_deinit(&page->piles[i].gather);
+    for (size_t i = 0; i < HISTORY_PAGE_BUCKETS; i++)
+        history_deinit(&page->buckets[i].gather);
     free(page->ends);
     free(page);
 }
 
-// FNV-1a. Who finds a collision can hide rows that he could as well keep to himself.
+// FNV-1a. Collisions are harmless: a node could only use one to hide rows that it could also withhold.
 static uint64_t mix(uint64_t hash, const void *data, size_t size)
 {
     for (const uint8_t *at = data; size--; at++)
@@ -55,7 +55,7 @@ static int newest_first(const void *element, const void *key)
     return (left->series > right->series) - (left->series < right->series);
 }
 
-static void note_end(struct history_page *page, struct history_page_end end)
+static void add_end(struct history_page *page, struct history_page_end end)
 {
     size_t at;
     if (sorted_find(SORTED(page->ends, page->end_count, newest_first), &end, &at) || at == page->limit)
@@ -74,8 +74,8 @@ bool history_page_is_crowded(const struct history_page *page)
     return page->end_count == page->limit && page->ends[0].at_ms == history_page_floor_ms(page);
 }
 
-// What has no due time counts from its first record on. That one is kept however old it is: without it the
-// others would pass for a later run, and be told on two pages.
+// An occurrence without a due time is dated by its first record. That record is kept however old it is;
+// otherwise the later records would look like a newer run and appear on two pages.
 void history_page_row(struct history_page *page, const struct event_row *row, const struct node_id *source)
 {
     const struct ledger_occurrence *of = row_occurrence(row);
@@ -83,21 +83,22 @@ void history_page_row(struct history_page *page, const struct event_row *row, co
     bool is_inside =
         of->due_ms <= page->until_ms && last_ms >= MAX_OF(page->since_ms, history_page_floor_ms(page));
     if (is_inside)
-        note_end(page, (struct history_page_end){MIN_OF(last_ms, page->until_ms), hash_series(of)});
+        add_end(page, (struct history_page_end){MIN_OF(last_ms, page->until_ms), hash_series(of)});
     if (is_inside || !of->due_ms)
-        history_row(&page->piles[hash_job(of) % HISTORY_PAGE_PILE_COUNT].gather, row, source);
+        history_row(&page->buckets[hash_job(of) % HISTORY_PAGE_BUCKETS].gather, row, source);
 }
 
-static const struct history_due *top_of(const struct history_page_pile *pile)
+static const struct history_due *top_of(const struct history_page_bucket *bucket)
 {
-    return pile->taken_count < pile->gather.count ? &pile->gather.items[pile->taken_count] : NULL;
+    return bucket->taken_count < bucket->gather.count ? &bucket->gather.items[bucket->taken_count] : NULL;
 }
 
-const struct history_due *history_page_take(struct history_page *page)
+const struct history_due *history_page_next(struct history_page *page)
 {
-    struct history_page_pile *newest = NULL;
-    for (struct history_page_pile *pile = page->piles; pile < page->piles + HISTORY_PAGE_PILE_COUNT; pile++)
-        if (top_of(pile) && (!newest || history_time_ms(top_of(pile)) > history_time_ms(top_of(newest))))
-            newest = pile;
+    struct history_page_bucket *newest = NULL;
+    for (struct history_page_bucket *bucket = page->buckets; bucket < page->buckets + HISTORY_PAGE_BUCKETS;
+         bucket++)
+        if (top_of(bucket) && (!newest || history_time_ms(top_of(bucket)) > history_time_ms(top_of(newest))))
+            newest = bucket;
     return newest ? &newest->gather.items[newest->taken_count++] : NULL;
 }

@@ -20,11 +20,11 @@ static const char *reason_of(const struct history_due *due)
     return due->reason ? due->reason : "";
 }
 
-// --- parting ---
+// --- splitting ---
 
-// The due times of one stretch: as its trigger says, or evenly spaced where the trigger is not known here.
+// Enumerates the due times of a range, from its trigger if known, otherwise with even spacing.
 struct series {
-    const struct due *trigger; // NULL: evenly spaced
+    const struct due *trigger; // NULL means evenly spaced
     int64_t first_ms, step_ms;
 };
 
@@ -33,7 +33,7 @@ static int64_t steps_to(const struct series *series, int64_t at_ms)
     return at_ms < series->first_ms ? 0 : (at_ms - series->first_ms) / series->step_ms + 1;
 }
 
-// How many due times lie in (after, until]; the first and the last of them.
+// Returns the number of due times in (after_ms, until_ms], and outputs the first and last of them.
 static uint64_t find_between(const struct series *series, int64_t after_ms, int64_t until_ms,
                              int64_t *ret_first_ms, int64_t *ret_last_ms)
 {
@@ -67,9 +67,9 @@ static bool overlap(const struct history_due *a, const struct history_due *b)
     return a->key.due_ms <= b->last_due_ms && b->key.due_ms <= a->last_due_ms && compare_series(a, b) == 0;
 }
 
-// Of two that overlap: a single due time tells of itself, whatever a stretch says; else the higher
-// verdict; else the one that began earlier and goes further.
-static bool is_told_before(const struct history_due *a, const struct history_due *b)
+// Returns true if row `a` takes precedence over the overlapping row `b`. A single due time beats a range;
+// then the higher status wins, then the earlier start, then the later end.
+static bool takes_precedence(const struct history_due *a, const struct history_due *b)
 {
     if ((a->count == 1) != (b->count == 1))
         return a->count == 1;
@@ -87,7 +87,7 @@ static void raise_verdict(struct history_due *single, const struct history_due *
     if (stretch->verdict <= single->verdict)
         return;
     single->verdict = stretch->verdict;
-    single->judge = stretch->judge;
+    single->skipped_by = stretch->skipped_by;
     single->verdict_holders = stretch->verdict_holders;
     single->at_ms = stretch->at_ms;
     free(single->reason);
@@ -104,31 +104,32 @@ static int by_start(const void *a, const void *b)
     return (left->first_ms > right->first_ms) - (left->first_ms < right->first_ms);
 }
 
-// What others tell of the stretch's due times, by start. Single ones learn its verdict.
-static struct span *find_told(struct history *gather, size_t original_count,
-                              const struct history_due *stretch, size_t *ret_count)
+// Returns the spans within the range that rows of higher precedence cover, sorted by start. Single due times
+// among those rows inherit the range's skip status.
+static struct span *find_covered(struct history *history, size_t original_count,
+                                 const struct history_due *stretch, size_t *ret_count)
 {
-    struct span *told = NULL;
+    struct span *covered = NULL;
     size_t count = 0, capacity = 0;
     for (size_t i = 0; i < original_count; i++) {
-        struct history_due *other = &gather->items[i];
-        if (other == stretch || !overlap(other, stretch) || !is_told_before(other, stretch))
+        struct history_due *other = &history->items[i];
+        if (other == stretch || !overlap(other, stretch) || !takes_precedence(other, stretch))
             continue;
-        *APPEND(told, count, capacity) = (struct span){other->key.due_ms, other->last_due_ms};
+        *APPEND(covered, count, capacity) = (struct span){other->key.due_ms, other->last_due_ms};
         if (other->count == 1)
             raise_verdict(other, stretch);
     }
     if (count)
-        qsort(told, count, sizeof *told, by_start);
+        qsort(covered, count, sizeof *covered, by_start);
     *ret_count = count;
-    return told;
+    return covered;
 }
 
-static void add_piece(struct history *gather, const struct history_due *stretch, const struct span *span,
+static void add_piece(struct history *history, const struct history_due *stretch, const struct span *span,
                       uint64_t count)
 {
     assert(count > 0 && span->first_ms <= span->last_ms);
-    struct history_due *piece = APPEND(gather->items, gather->count, gather->capacity);
+    struct history_due *piece = APPEND(history->items, history->count, history->capacity);
     *piece = *stretch;
     piece->reason = base_copy_text(reason_of(stretch));
     piece->key.due_ms = span->first_ms;
@@ -136,39 +137,39 @@ static void add_piece(struct history *gather, const struct history_due *stretch,
     piece->count = count;
 }
 
-// Adds what is left of a stretch between what is told elsewhere.
-static void add_pieces(struct history *gather, const struct history_due *stretch, const struct series *series,
-                       const struct span *told, size_t told_count)
+// Adds a row for each part of the range that lies between the covered spans.
+static void add_pieces(struct history *history, const struct history_due *stretch,
+                       const struct series *series, const struct span *covered, size_t covered_count)
 {
     int64_t after_ms = stretch->key.due_ms - 1;
-    for (size_t i = 0; i <= told_count; i++) {
+    for (size_t i = 0; i <= covered_count; i++) {
         struct span piece;
-        int64_t until_ms = i < told_count ? told[i].first_ms - 1 : stretch->last_due_ms;
+        int64_t until_ms = i < covered_count ? covered[i].first_ms - 1 : stretch->last_due_ms;
         uint64_t count = find_between(series, after_ms, until_ms, &piece.first_ms, &piece.last_ms);
         if (count)
-            add_piece(gather, stretch, &piece, count);
-        if (i < told_count)
-            after_ms = MAX_OF(after_ms, told[i].last_ms);
+            add_piece(history, stretch, &piece, count);
+        if (i < covered_count)
+            after_ms = MAX_OF(after_ms, covered[i].last_ms);
     }
 }
 
-static void remove_parted(struct history *gather)
+static void remove_marked(struct history *history)
 {
     size_t kept = 0;
-    for (size_t i = 0; i < gather->count; i++) {
-        if (gather->items[i].count)
-            gather->items[kept++] = gather->items[i];
+    for (size_t i = 0; i < history->count; i++) {
+        if (history->items[i].count)
+            history->items[kept++] = history->items[i];
         else
-            free(gather->items[i].reason);
+            free(history->items[i].reason);
     }
-    gather->count = kept;
+    history->count = kept;
 }
 
-// A stretch that goes on is written anew with a later end: what was written of it before lies in it.
-static bool is_outgrown(const struct history *gather, const struct history_due *due)
+// Returns true if a longer skip record contains this one, which happens when a growing range is rewritten.
+static bool is_contained(const struct history *history, const struct history_due *due)
 {
-    for (size_t i = 0; !due->run_count && i < gather->count; i++) {
-        const struct history_due *other = &gather->items[i];
+    for (size_t i = 0; !due->run_count && i < history->count; i++) {
+        const struct history_due *other = &history->items[i];
         if (!other->run_count && other->count > due->count && other->verdict >= due->verdict &&
             other->key.due_ms <= due->key.due_ms && other->last_due_ms >= due->last_due_ms &&
             overlap(other, due) && hash_equal(&other->key.cause, &due->key.cause))
@@ -177,35 +178,36 @@ static bool is_outgrown(const struct history *gather, const struct history_due *
     return false;
 }
 
-// What outgrows one that is marked outgrows all that this one does.
-static void remove_outgrown(struct history *gather)
+// Removes rows that longer ones contain. Containment is transitive, so marking rows during the scan is safe.
+static void remove_contained(struct history *history)
 {
-    for (size_t i = 0; i < gather->count; i++)
-        if (is_outgrown(gather, &gather->items[i]))
-            gather->items[i].count = 0;
-    remove_parted(gather);
+    for (size_t i = 0; i < history->count; i++)
+        if (is_contained(history, &history->items[i]))
+            history->items[i].count = 0;
+    remove_marked(history);
 }
 
-void history_part(struct history *gather, history_find_trigger *find_trigger, const void *context)
+void history_split(struct history *history, history_find_trigger *find_trigger, const void *context)
 {
-    remove_outgrown(gather);
-    size_t original_count = gather->count;
-    AUTO_FREE bool *is_parted = base_alloc(original_count + 1, sizeof *is_parted);
+    remove_contained(history);
+    size_t original_count = history->count;
+    AUTO_FREE bool *is_split = base_alloc(original_count + 1, sizeof *is_split);
     for (size_t i = 0; i < original_count; i++) {
-        const struct history_due stretch = gather->items[i];
+        const struct history_due stretch = history->items[i];
         struct series series;
-        size_t told_count = 0;
+        size_t covered_count = 0;
         if (stretch.count == 1 || !find_series(&stretch, find_trigger(context, &stretch), &series))
             continue;
-        AUTO_FREE struct span *told = find_told(gather, original_count, &gather->items[i], &told_count);
-        is_parted[i] = told_count > 0;
-        if (is_parted[i])
-            add_pieces(gather, &stretch, &series, told, told_count);
+        AUTO_FREE struct span *covered =
+            find_covered(history, original_count, &history->items[i], &covered_count);
+        is_split[i] = covered_count > 0;
+        if (is_split[i])
+            add_pieces(history, &stretch, &series, covered, covered_count);
     }
     for (size_t i = 0; i < original_count; i++)
-        if (is_parted[i])
-            gather->items[i].count = 0;
-    remove_parted(gather);
+        if (is_split[i])
+            history->items[i].count = 0;
+    remove_marked(history);
 }
 
 static void drop_runs(struct history_due *due)
@@ -217,7 +219,7 @@ static void drop_runs(struct history_due *due)
     due->run_count = due->run_capacity = 0;
 }
 
-// How many due times are left of it.
+// Trims a row to the window and returns the number of due times left in it.
 static uint64_t clip(struct history_due *due, const struct due *trigger, int64_t after_ms, int64_t until_ms)
 {
     struct series series;
@@ -229,30 +231,30 @@ static uint64_t clip(struct history_due *due, const struct due *trigger, int64_t
                         &due->key.due_ms, &due->last_due_ms);
 }
 
-void history_clip(struct history *gather, history_find_trigger *find_trigger, const void *context,
+void history_clip(struct history *history, history_find_trigger *find_trigger, const void *context,
                   int64_t after_ms, int64_t until_ms)
 {
-    for (size_t i = 0; i < gather->count; i++) {
-        struct history_due *due = &gather->items[i];
+    for (size_t i = 0; i < history->count; i++) {
+        struct history_due *due = &history->items[i];
         due->count = clip(due, due->count > 1 ? find_trigger(context, due) : NULL, after_ms, until_ms);
         if (!due->count)
             drop_runs(due);
     }
-    remove_parted(gather);
+    remove_marked(history);
 }
 
-void history_keep(struct history *gather, history_filter *is_kept, const void *context)
+void history_keep(struct history *history, history_filter *is_kept, const void *context)
 {
-    for (struct history_due *due = gather->items; due && due < gather->items + gather->count; due++) {
+    for (struct history_due *due = history->items; due && due < history->items + history->count; due++) {
         if (is_kept(context, due))
             continue;
         due->count = 0;
         drop_runs(due);
     }
-    remove_parted(gather);
+    remove_marked(history);
 }
 
-// --- joining ---
+// --- merging ---
 
 static int by_series(const void *a, const void *b)
 {
@@ -264,7 +266,7 @@ static int by_series(const void *a, const void *b)
 static bool never_ran(const struct history_due *due)
 {
     bool ran = due->verdict == LEDGER_OPEN || due->count == 0 || !hash_is_zero(&due->key.cause) ||
-               due->is_part || due->part_count;
+               due->is_task || due->task_count;
     for (size_t i = 0; i < due->run_count; i++)
         ran |= due->runs[i].status != LEDGER_OPEN || due->runs[i].is_live;
     return !ran;
@@ -282,19 +284,19 @@ static bool is_next(const struct due *trigger, int64_t after_ms, int64_t due_ms)
     return due_next(trigger, after_ms, &next_ms) && next_ms == due_ms;
 }
 
-// Nothing is due between the end of the one and the beginning of the other.
-static bool adjoin(const struct history_due *a, const struct history_due *b, const struct due *trigger)
+// Returns true if no due time lies between the end of `a` and the start of `b`.
+static bool are_adjacent(const struct history_due *a, const struct history_due *b, const struct due *trigger)
 {
     int64_t last_ms = a->count > 1 ? a->last_due_ms : a->key.due_ms;
-    if (trigger) // a clock that was behind made due what lies before the schedule
+    if (trigger) // also check last_ms: a slow clock can produce due times from before the schedule
         return is_next(trigger, last_ms - 1, last_ms) && is_next(trigger, last_ms, b->key.due_ms);
     int64_t step = step_ms(a) ? step_ms(a) : step_ms(b);
     return step > 0 && b->key.due_ms - last_ms == step;
 }
 
-static void add(struct history_due *stretch, struct history_due *due)
+static void extend_range(struct history_due *stretch, struct history_due *due)
 {
-    assert(due->key.due_ms > stretch->key.due_ms); // they were sorted, and adjoin
+    assert(due->key.due_ms > stretch->key.due_ms); // the rows are sorted and adjacent
     stretch->last_due_ms = due->count > 1 ? due->last_due_ms : due->key.due_ms;
     stretch->count += due->count;
     stretch->at_ms = MAX_OF(stretch->at_ms, due->at_ms);
@@ -304,23 +306,24 @@ static void add(struct history_due *stretch, struct history_due *due)
     free(due->reason);
 }
 
-void history_join(struct history *gather, history_find_trigger *find_trigger, const void *context)
+void history_merge(struct history *history, history_find_trigger *find_trigger, const void *context)
 {
     size_t kept = 0;
-    if (!gather->count)
+    if (!history->count)
         return;
-    history_sort(gather); // parts stay with their whole
-    qsort(gather->items, gather->count, sizeof *gather->items, by_series);
-    for (size_t i = 1; i < gather->count; i++) {
-        struct history_due *stretch = &gather->items[kept], *due = &gather->items[i];
-        bool is_one = never_ran(stretch) && never_ran(due) && compare_series(stretch, due) == 0 &&
-                      stretch->verdict == due->verdict && strcmp(reason_of(stretch), reason_of(due)) == 0 &&
-                      adjoin(stretch, due, find_trigger(context, due));
-        if (is_one)
-            add(stretch, due);
+    history_sort(history); // marks fan-out runs and tasks, which must not be merged
+    qsort(history->items, history->count, sizeof *history->items, by_series);
+    for (size_t i = 1; i < history->count; i++) {
+        struct history_due *stretch = &history->items[kept], *due = &history->items[i];
+        bool can_merge = never_ran(stretch) && never_ran(due) && compare_series(stretch, due) == 0 &&
+                         stretch->verdict == due->verdict &&
+                         strcmp(reason_of(stretch), reason_of(due)) == 0 &&
+                         are_adjacent(stretch, due, find_trigger(context, due));
+        if (can_merge)
+            extend_range(stretch, due);
         else
-            gather->items[++kept] = *due;
+            history->items[++kept] = *due;
     }
-    assert(kept < gather->count);
-    gather->count = kept + 1;
+    assert(kept < history->count);
+    history->count = kept + 1;
 }

@@ -1,8 +1,8 @@
-// occurrence.h - what a due time and a run are called, the same on every node.
+// occurrence.h - deterministic ids of occurrences and runs.
 //
-// An occurrence is one due time of one job. Its id depends on the job's name, life and schedule
-// version, so editing anything else never changes it and nothing re-fires. A run is one attempt of
-// an occurrence by one node in one generation (start) of its agent. Occurrences meet, runs do not.
+// An occurrence is one firing of one trigger. Its id depends on the job's name, incarnation and schedule
+// version, so other edits neither change the id nor fire it again. A run is one attempt of an occurrence by
+// one node in one generation. Two nodes derive the same occurrence id, but never the same run id.
 #ifndef NODE_CORE_LEDGER_OCCURRENCE_H
 #define NODE_CORE_LEDGER_OCCURRENCE_H
 
@@ -11,14 +11,14 @@
 struct ledger_occurrence;
 
 enum {
-    OCCURRENCE_ORDER = 0xffff, // the trigger index of a run that an order asked for
+    OCCURRENCE_ORDER = 0xffff, // the trigger index used for manual runs
 };
 
 struct occurrence_id occurrence_id_of(const struct ledger_occurrence *occurrence);
-// `node` runs it, in this generation; attempts count from 1.
+// Returns the id of the run in which `node`, in `generation`, executes `attempt` (counted from 1).
 struct run_id run_id_of(const struct occurrence_id *occurrence, const struct node_id *node,
                         uint64_t generation, uint32_t attempt);
-// What rendezvous hashing ranks: the job's name and life.
+// Returns the job's rendezvous hashing key: a hash of its name and incarnation.
 struct hash job_hash_of(const char *job, uint64_t life);
 
 #endif

@@ -9,7 +9,7 @@
 
 #define DAY_MS (24 * 3600 * 1000LL)
 
-enum { RETRY_RERUN_COUNT_MAX = 2 }; // attempts after a loss, beside the retries the definition asks for
+enum { RETRY_RERUN_COUNT_MAX = 2 }; // reruns of lost attempts, in addition to the configured retries
 
 uint32_t retry_attempts_max(const struct definition *definition)
 {
@@ -23,14 +23,15 @@ bool retry_is_wanted(const struct definition *definition, uint32_t attempt, enum
         return false;
     if (status == LEDGER_LOST)
         return definition->on_lost == DEFINITION_ON_LOST_RERUN && attempt < retry_attempts_max(definition);
-    // What one machine's runner denies a channel, another's may allow; and news has to get out.
-    bool is_passed_on = status == LEDGER_DENIED && definition->retry_on == DEFINITION_RETRY_ON_OTHER &&
-                        strcmp(definition->namespace_name, DEFINITION_CHANNELS) == 0;
-    return (ledger_status_is(status, LEDGER_IS_COMMAND_FAILURE) || is_passed_on) &&
+    // An alert that one node's runner denied is retried, because another node's runner may allow it.
+    bool is_denied_alert = status == LEDGER_DENIED && definition->retry_on == DEFINITION_RETRY_ON_OTHER &&
+                           strcmp(definition->namespace_name, DEFINITION_CHANNELS) == 0;
+    return (ledger_status_is(status, LEDGER_IS_COMMAND_FAILURE) || is_denied_alert) &&
            attempt < 1 + definition->retry_times;
 }
 
-// Of several claims of one attempt the last one counts: those before it were given up without a start.
+// Returns true if this is the last claim for its attempt number. Earlier claims were abandoned without
+// starting.
 static bool is_last_claim(const struct known_due *due, const struct known_attempt *attempt)
 {
     for (size_t i = 0; i < due->attempt_count; i++)
@@ -39,33 +40,33 @@ static bool is_last_claim(const struct known_due *due, const struct known_attemp
     return true;
 }
 
-// Adds the machines that went down while they ran it. True as soon as there are two.
-static bool add_ended(const struct known_due *due, const struct known_attempt *lost, size_t *count,
-                      struct retry_machines *machines)
+// Collects the nodes that died while running the occurrence. Returns true once there are two.
+static bool add_crashes(const struct known_due *due, const struct known_attempt *lost, size_t *count,
+                        struct retry_crashes *crashes)
 {
     uint32_t last = known_last_attempt(due);
-    assert(*count < 2); // there is room for one more
+    assert(*count < 2); // `ids` has a free slot
     for (size_t i = 0; i < due->attempt_count && *count < 2; i++) {
         const struct known_attempt *attempt = &due->attempts[i];
         bool is_silent = attempt->status == LEDGER_OPEN && (attempt == lost || attempt->number < last);
         bool is_lost = (attempt->status == LEDGER_LOST && attempt->has_started) ||
                        (is_silent && is_last_claim(due, attempt));
-        if (!is_lost || (machines->is_refuted && machines->is_refuted(machines->context, attempt)))
+        if (!is_lost || (crashes->is_refuted && crashes->is_refuted(crashes->context, attempt)))
             continue;
-        if (!*count || !node_id_equal(&machines->ids[0], &attempt->executor))
-            machines->ids[(*count)++] = attempt->executor;
+        if (!*count || !node_id_equal(&crashes->ids[0], &attempt->executor))
+            crashes->ids[(*count)++] = attempt->executor;
     }
     return *count == 2;
 }
 
-bool retry_ends_machines(const struct known_due *due, const struct known_attempt *lost,
-                         struct retry_machines *machines)
+bool retry_is_poison(const struct known_due *due, const struct known_attempt *lost,
+                     struct retry_crashes *crashes)
 {
     size_t count = 0;
-    return add_ended(due, lost, &count, machines);
+    return add_crashes(due, lost, &count, crashes);
 }
 
-bool retry_has_ended_machines(const struct known *known, int64_t since_ms, struct retry_machines *machines)
+bool retry_is_poison_job(const struct known *known, int64_t since_ms, struct retry_crashes *crashes)
 {
     size_t count = 0;
     for (size_t i = known->count; i-- > 0;) {
@@ -73,7 +74,7 @@ bool retry_has_ended_machines(const struct known *known, int64_t since_ms, struc
         const struct known_attempt *lost = due->verdict == LEDGER_LOST ? known_open_attempt(due) : NULL;
         if (due->status == LEDGER_OK)
             return false;
-        if (due->settled_ms >= since_ms && add_ended(due, lost, &count, machines))
+        if (due->settled_ms >= since_ms && add_crashes(due, lost, &count, crashes))
             return true;
     }
     return false;
@@ -117,10 +118,10 @@ int64_t retry_wait_ms(const struct definition *definition, const struct known_ke
     return MIN_OF(wait_ms, DAY_MS);
 }
 
-// What an attempt follows may have ended so long ago that memory has forgotten it: then it was claimed when
-// that ended. A loss leaves the lost attempt open, so that one would be known.
-static bool find_unexplained(const struct definition *definition, const struct known_due *due,
-                             struct retry *ret)
+// Finds a claimed retry whose preceding attempt was already evicted from memory. The claim time stands in for
+// that attempt's end. It cannot have been lost, because a lost attempt stays open and is not evicted.
+static bool find_orphan_retry(const struct definition *definition, const struct known_due *due,
+                              struct retry *ret)
 {
     const struct known_attempt *open = known_open_above(due, 1);
     int64_t claimed_ms = INT64_MAX;
@@ -146,11 +147,12 @@ bool retry_find(const struct definition *definition, const struct known_due *due
     if (due->verdict != LEDGER_OPEN || due->status == LEDGER_OK)
         return false;
     if (!ended)
-        return find_unexplained(definition, due, ret);
+        return find_orphan_retry(definition, due, ret);
     const struct known_attempt *open = known_open_above(due, ended->number);
-    bool is_whole = definition->parts.kind && node_id_is_zero(&due->key.target); // its parts are tried again
-    int64_t ended_ms = open ? INT64_MAX : ended->ended_ms; // what is claimed was wanted then
-    bool is_wanted = !is_whole && retry_is_wanted(definition, ended->number, ended->status, ended_ms);
+    bool is_fanout =
+        definition->parts.kind && node_id_is_zero(&due->key.target); // only its tasks are retried
+    int64_t ended_ms = open ? INT64_MAX : ended->ended_ms;           // a claimed retry ignores retry_since
+    bool is_wanted = !is_fanout && retry_is_wanted(definition, ended->number, ended->status, ended_ms);
     if (!is_wanted && !(open && definition->parts.kind == PARTS_ROLLING))
         return false;
     int64_t wait_ms = is_wanted ? retry_wait_ms(definition, &due->key, ended->number, ended->status) : 0;
@@ -158,6 +160,6 @@ bool retry_find(const struct definition *definition, const struct known_due *due
                           .open = open,
                           .since_ms = ended->ended_ms,
                           .start_ms = ended->ended_ms + wait_ms};
-    assert(ret->attempt > ended->number); // what ended is not said again
+    assert(ret->attempt > ended->number); // a finished attempt number is never reused
     return true;
 }

@@ -1,8 +1,8 @@
-// retry.h - which attempt follows a failed one, and when: retries and their backoff.
+// retry.h - retry policy: whether a failed attempt is retried, and the backoff before it.
 //
-// That a failed attempt is to be followed stands nowhere but in the ledger: the result, the definition, and
-// no verdict that closed the due time. So whoever owns the job finds the same answer, after a restart as
-// after a death, and nothing that waits has to be kept by a process.
+// Whether a retry is due follows from the definition and the ledger alone: a failed result and no skip record
+// that closes the occurrence. Any owner therefore reaches the same decision after a restart or takeover, and
+// no process has to remember waiting retries.
 #ifndef NODE_CORE_LEDGER_RETRY_H
 #define NODE_CORE_LEDGER_RETRY_H
 
@@ -14,43 +14,44 @@ struct known;
 struct known_due;
 struct known_key;
 
-enum { RETRY_PAUSE_MS = 3600 * 1000 }; // for a job that ended two machines
+enum { RETRY_PAUSE_MS = 3600 * 1000 }; // quarantine for a job during which two nodes died
 
 struct retry {
-    uint32_t attempt;                 // its number
-    int64_t since_ms;                 // wall: it waits since then
-    int64_t start_ms;                 // and starts not before
-    const struct known_attempt *open; // it is claimed already; NULL: not yet
+    uint32_t attempt;                 // number of the next attempt
+    int64_t since_ms;                 // wall time at which the backoff started
+    int64_t start_ms;                 // earliest wall time at which the attempt may start
+    const struct known_attempt *open; // the attempt if it is already claimed, otherwise NULL
 };
 
-// Attempts of one due time, those after a loss among them.
+// Returns the maximum number of attempts per occurrence, including reruns of lost attempts.
 uint32_t retry_attempts_max(const struct definition *definition);
-// Does an attempt that ended like this, at this wall time, get another one?
+// Returns true if an attempt that ended with `status` at wall time `ended_ms` should be retried.
 bool retry_is_wanted(const struct definition *definition, uint32_t attempt, enum ledger_status status,
                      int64_t ended_ms);
-// The backoff: what waits between the end of this attempt and the start of the next, a day at most. It grows
-// with each attempt as the definition says; what was lost is run again at once.
+// Returns the backoff in ms between the end of `attempt` and the next start, without jitter and at most a
+// day. It grows with each attempt as the definition specifies, and is 0 after a lost attempt.
 int64_t retry_delay_ms(const struct definition *definition, uint32_t attempt, enum ledger_status status);
-// The same with its jitter, which is a hash of the occurrence and the attempt: what failed at one moment does
-// not come back at one moment, and every node finds the same. A day at most, too.
+// Returns retry_delay_ms() plus jitter, at most a day. The jitter is a hash of the occurrence and attempt, so
+// simultaneous failures are retried at different times and every node computes the same value.
 int64_t retry_wait_ms(const struct definition *definition, const struct known_key *key, uint32_t attempt,
                       enum ledger_status status);
-// The attempt to follow. False: none does; the first attempt of a due time follows nothing. Where a rollout
-// stopped or was resumed (rollout.h), what is claimed follows though no retry is wanted.
+// Finds the occurrence's next retry. Returns false if there is none; a first attempt is not a retry. In a
+// stopped or resumed rollout (rollout.h) a claimed attempt counts even if the policy wants no retry.
 bool retry_find(const struct definition *definition, const struct known_due *due, struct retry *ret);
 
-struct retry_machines {
-    // The ledger says that its executor went down, and any member writes there. NULL: it is believed.
+struct retry_crashes {
+    // Optional check that rejects a ledger claim that the executor died, since any node can write such a
+    // record.
     bool (*is_refuted)(const void *context, const struct known_attempt *attempt);
     const void *context;
-    struct node_id ids[2]; // filled in
+    struct node_id ids[2]; // output: the two nodes that died
 };
 
-// Did two machines go down, each while it ran this? Then no third one tries: what ends its machine would end
-// one after the other. `lost`: an attempt that is open and lost by now; NULL: none.
-bool retry_ends_machines(const struct known_due *due, const struct known_attempt *lost,
-                         struct retry_machines *machines);
-// The same of a job's due times that were settled since then, with none that ended well after them.
-bool retry_has_ended_machines(const struct known *known, int64_t since_ms, struct retry_machines *machines);
+// Poison-job guard: returns true if two nodes died while running this occurrence, so that no third should
+// try. `lost` is an open attempt that should be treated as lost, or NULL.
+bool retry_is_poison(const struct known_due *due, const struct known_attempt *lost,
+                     struct retry_crashes *crashes);
+// Like retry_is_poison(), across all occurrences settled since `since_ms` and after the last success.
+bool retry_is_poison_job(const struct known *known, int64_t since_ms, struct retry_crashes *crashes);
 
 #endif

@@ -1,8 +1,7 @@
-// row.h - what an item of the ledger speaks of, whatever its kind.
+// row.h - uniform accessors for ledger items of any kind.
 //
-// Claims, results, verdicts and cursors each say in fields of their own which job and due times they are
-// about, and when they were written. Who treats them alike asks here: what the scheduler knows (known.h),
-// what people are told (history.h) and the disk all read the ledger through these functions.
+// Claims, results, skip records and cursors keep their job, due times and timestamp in different fields. The
+// attempt table (known.h), the history (history.h) and the store all read them through these functions.
 #ifndef NODE_CORE_LEDGER_ROW_H
 #define NODE_CORE_LEDGER_ROW_H
 
@@ -26,7 +25,7 @@ struct row_list { // the items of one record
 #define ROW_LIST(row_kind, array, length)                                                                    \
     ((struct row_list){.kind = (row_kind), .count = (length), .item_size = sizeof *(array), .any = (array)})
 
-struct row_run { // one attempt at one due time, as a claim or result names it
+struct row_run { // one attempt of one due time, as identified by a claim or result
     int64_t due_ms;
     uint32_t attempt;
     struct run_id id;
@@ -34,22 +33,23 @@ struct row_run { // one attempt at one due time, as a claim or result names it
     uint64_t generation;
 };
 
-// 0, or LEDGER_MALFORMED, also for a record of another kind. The items live in the arena.
+// Decodes a record's items into `arena`. Returns 0, or LEDGER_MALFORMED if it is invalid or not a ledger
+// record.
 int row_list_decode(const struct envelope *envelope, struct arena *arena, struct row_list *list) WARN_UNUSED;
-// Makes `row` that of the index-th item. What it says of the record stays.
+// Copies item `index` into `row`, leaving the fields that describe the record unchanged.
 void row_list_get(const struct row_list *list, size_t index, struct event_row *row);
 
-const char *row_job(const struct event_row *row);                            // of those four kinds only
-const struct ledger_occurrence *row_occurrence(const struct event_row *row); // NULL: a cursor, which has none
-int64_t row_last_due_ms(const struct event_row *row);                        // of the due times it speaks of
-// Wall: when it was written, by the clock there. Output as well.
+const char *row_job(const struct event_row *row);                            // not valid for output segments
+const struct ledger_occurrence *row_occurrence(const struct event_row *row); // NULL for a cursor
+int64_t row_last_due_ms(const struct event_row *row); // the last due time that the row covers
+// Returns the wall time at which the row was written, by its writer's clock. Also works for output segments.
 int64_t row_written_ms(const struct event_row *row);
-enum ledger_status row_status(const struct event_row *row); // of a result or verdict; else open
+enum ledger_status row_status(const struct event_row *row); // LEDGER_OPEN unless a result or skip record
 
-// The run of the index-th due time that a claim or result covers: only the id of the first stands there.
-// False: it covers no more, or is of another kind.
+// Gets the run for due time number `index` of a claim or result. Only the first run id is stored; the others
+// are derived. Returns false if `index` is out of range or the row is of another kind.
 bool row_run(const struct event_row *row, uint32_t index, struct row_run *ret);
-// The order in which the runs of one due time are listed: by attempt, then by id.
+// Defines the order of an occurrence's runs: by attempt number, then by run id.
 bool row_run_is_before(const struct row_run *run, uint32_t attempt, const struct run_id *id);
 
 #endif

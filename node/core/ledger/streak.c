@@ -48,22 +48,22 @@ void streak_verdict(struct streak *streak, const struct ledger_verdict *verdict)
         return;
     int64_t run_ms = reason_number(verdict->reason, "run");
     if (run_ms <= LIMIT_WALL_MS_MAX)
-        streak->said_ms = MAX_OF(streak->said_ms, run_ms);
+        streak->recorded_ms = MAX_OF(streak->recorded_ms, run_ms);
 }
 
 void streak_correct(struct streak *streak, int64_t until_ms)
 {
     while (streak->count && streak->failures[streak->count - 1].at_ms > until_ms)
         streak->count--;
-    if (streak->said_ms > until_ms)
-        streak->said_ms = 0;
-    if (streak->cleared_ms > until_ms) { // the failures before it must not come back
+    if (streak->recorded_ms > until_ms)
+        streak->recorded_ms = 0;
+    if (streak->cleared_ms > until_ms) { // the failures that this success cleared must not count again
         streak->cleared_ms = 0;
         streak->count = 0;
     }
 }
 
-// What memory has forgotten is over.
+// Returns true if the occurrence's failure is final. An evicted occurrence (`due` is NULL) counts as final.
 static bool has_failed(const struct definition *definition, const struct known_due *due)
 {
     struct retry retry;
@@ -75,8 +75,8 @@ int64_t streak_paused_ms(const struct streak *streak, const struct definition *d
 {
     int64_t after_ms = MAX_OF(streak->since_ms, streak->cleared_ms);
     uint32_t count = 0;
-    if (streak->said_ms > streak->since_ms)
-        return streak->said_ms;
+    if (streak->recorded_ms > streak->since_ms)
+        return streak->recorded_ms;
     for (size_t i = 0; i < streak->count; i++) {
         const struct streak_failure *failure = &streak->failures[i];
         if (failure->at_ms > after_ms && has_failed(definition, known_find(known, &failure->key)) &&

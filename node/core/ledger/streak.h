@@ -1,12 +1,12 @@
-// streak.h - how many due times of a job have failed in a row, and whether it has paused itself for that.
+// streak.h - circuit breaker: counts a job's consecutive failures and decides whether it has paused itself.
 //
-// Results and verdicts come in any order and any number of times; the same set gives the same answer. A due
-// time has failed when an attempt of it failed or timed out and none is to follow. A run that ends well
-// clears all that began before it; what was skipped, missed, lost or cancelled neither counts nor clears.
-// Only runs count that began after a person last spoke: by the definition, or by a resume.
+// Results and skip records may arrive in any order and repeatedly; the same set gives the same answer. An
+// occurrence has failed if an attempt failed or timed out and no retry follows. A success clears all failures
+// that started before it. Skipped, missed, lost and cancelled runs are ignored, as are runs that started
+// before an operator last saved or resumed the job.
 //
-// The failures leave the disk after a while. By then the verdicts on the due times that were skipped for them
-// say the same, and when the last began: such a verdict pauses the job as the failures did.
+// Failures are eventually pruned from disk. The skip records written during the pause carry the time of the
+// last failure, so they keep the job paused.
 #ifndef NODE_CORE_LEDGER_STREAK_H
 #define NODE_CORE_LEDGER_STREAK_H
 
@@ -15,34 +15,33 @@
 struct definition;
 
 enum {
-    STREAK_COUNT_MAX =
-        128, // failures that are remembered, and due times that are read or handed over for them
+    STREAK_COUNT_MAX = 128, // maximum number of failures kept, and of due times read or sent to rebuild them
 };
 
 struct streak_failure {
     struct known_key key;
-    int64_t at_ms; // wall: its last attempt began
+    int64_t at_ms; // wall time at which the last attempt started
 };
 
-struct streak {                      // zeroed: nothing has failed
-    int64_t since_ms;                // wall: a person spoke
-    int64_t cleared_ms;              // wall: the last run that ended well began
-    int64_t said_ms;                 // wall: the last failure began, as a verdict has it
-    struct streak_failure *failures; // owned; the newest, oldest first
+struct streak {                      // all zero if nothing has failed
+    int64_t since_ms;                // wall time at which an operator last saved or resumed the job
+    int64_t cleared_ms;              // wall time at which the latest successful run started
+    int64_t recorded_ms;             // wall time of the last failure according to a skip record
+    struct streak_failure *failures; // owned; the most recent failures, oldest first
     size_t count, capacity;
-    // For schedule/self_pause.h.
-    uint64_t query; // the disk is being read; 0: it is not
+    // The remaining fields are used by schedule/self_pause.h.
+    uint64_t query; // id of the disk query in progress, or 0 if none
     bool is_read;
 };
 
-void streak_free(struct streak *streak); // NULL is fine
+void streak_free(struct streak *streak); // accepts NULL
 void streak_result(struct streak *streak, const struct ledger_result *result);
 void streak_verdict(struct streak *streak, const struct ledger_verdict *verdict);
-// Forgets what lies after this time: a wrong clock said it, and no resume would be later.
+// Discards timestamps after `until_ms`. They come from a wrong clock, and no resume could override them.
 void streak_correct(struct streak *streak, int64_t until_ms);
 
-// When the last of the failures began for which it is paused; 0: it is not. `known` tells which due times go
-// on.
+// Returns the start time of the failure that tripped the breaker, or 0 if the job is not paused. The attempt
+// table is used to ignore failures that will be retried.
 int64_t streak_paused_ms(const struct streak *streak, const struct definition *definition,
                          const struct known *known);
 

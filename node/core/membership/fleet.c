@@ -13,12 +13,12 @@
 #include <stdio.h>
 #include <string.h>
 
-// --- what this node says ---
+// --- announcements by this node ---
 
 struct member_alive fleet_describe_self(const struct fleet *fleet, uint64_t incarnation)
 {
     struct authority_log_head head = authority_log_get_head(&fleet->self->authority);
-    struct member_alive alive = {.generation = fleet->self->spoken,
+    struct member_alive alive = {.generation = fleet->self->announced,
                                  .incarnation = incarnation,
                                  .addresses = fleet->self->addresses,
                                  .address_count = fleet->self->address_count,
@@ -27,15 +27,15 @@ struct member_alive fleet_describe_self(const struct fleet *fleet, uint64_t inca
                                  .capacity = fleet->self->capacity,
                                  .takes_work = fleet_takes_work(fleet),
                                  .clock_trusted = clock_is_trusted(fleet->self),
-                                 .clock_kept = fleet->self->clock.is_synchronised,
+                                 .clock_synced = fleet->self->clock.is_synchronised,
                                  .clock_error_ms = clock_error_ms(fleet->self),
                                  .authority_number = head.number,
                                  .authority_head = head.id.hash,
                                  .confined = fleet->self->confined,
                                  .storage = (enum member_storage)fleet->self->storage,
-                                 .speaking_ms = fleet->self->now_ms - fleet->twin.speaking_ms};
+                                 .active_ms = fleet->self->now_ms - fleet->twin.active_ms};
     if (fleet->twin.heard_ms)
-        alive.copy = fleet->twin.address;
+        alive.clone = fleet->twin.address;
     memcpy(alive.instance, fleet->self->instance, sizeof alive.instance);
     snprintf(alive.version, sizeof alive.version, "%s", fleet->self->version);
     memcpy(alive.zone_data, fleet->self->zones.version, sizeof alive.zone_data);
@@ -64,16 +64,16 @@ void fleet_sign_self(struct fleet *fleet, struct buffer *out)
 void fleet_spread(struct fleet *fleet, const struct record_id *id, struct bytes envelope,
                   const struct node_id *from)
 {
-    struct rumor_words news = {
+    struct rumor_input rumor = {
         .key = id->hash, .urgent = true, .is_vital = envelope.data[0] == ENVELOPE_AUTHORITY};
     bool fits = envelope.size <= MIN_OF((size_t)LIMIT_RUMOUR_RECORD_SIZE_MAX, (size_t)RUMOR_SIZE_MAX);
-    news.class = fits ? FLEET_CLASS_RECORD : FLEET_CLASS_ID;
-    news.data = fits ? envelope : bytes_of(id->hash.b, sizeof id->hash.b);
+    rumor.class = fits ? FLEET_CLASS_RECORD : FLEET_CLASS_ID;
+    rumor.data = fits ? envelope : bytes_of(id->hash.b, sizeof id->hash.b);
     if (from)
-        news.from = *from;
-    // Where nobody is known there is nobody to tell; who comes asks for the table.
+        rumor.from = *from;
+    // Without peers there is no need to gossip: a node that joins later requests the whole table.
     if (gossip_members(fleet->gossip)->count > 1)
-        (void)gossip_spread(fleet->gossip, &news);
+        (void)gossip_spread(fleet->gossip, &rumor);
 }
 
 void fleet_write_member(struct fleet *fleet, const struct node_id *id, enum effect_write_class class,
@@ -93,7 +93,7 @@ void fleet_write_member(struct fleet *fleet, const struct node_id *id, enum effe
 void fleet_leave(struct fleet *fleet)
 {
     const struct members_node *self = gossip_find(fleet->gossip, &fleet->self->id);
-    const struct member_leave leave = {.generation = fleet->self->spoken,
+    const struct member_leave leave = {.generation = fleet->self->announced,
                                        .incarnation = self->incarnation + 1};
     struct buffer body = {0}, envelope = {0};
     member_leave_encode(&leave, &body);
@@ -125,10 +125,10 @@ void fleet_renew(struct fleet *fleet)
         gossip_renew(fleet->gossip);
 }
 
-// --- what members say ---
+// --- records from other nodes ---
 
-static void take_member(struct fleet *fleet, const struct envelope *envelope,
-                        const struct gossip_record *record)
+static void add_member(struct fleet *fleet, const struct envelope *envelope,
+                       const struct gossip_record *record)
 {
     CLEANUP(arena_deinit) struct arena arena = {0};
     struct member_alive alive;
@@ -145,7 +145,8 @@ static void take_member(struct fleet *fleet, const struct envelope *envelope,
         fleet->self->rejected++;
 }
 
-// Older than what we hold: whoever sent it is told so, and that is all, be it signed or not.
+// Returns true if the alive record is older than ours. It needs no verification: we only send back the newer
+// one.
 static bool is_stale(const struct members_node *member, const struct envelope *envelope)
 {
     CLEANUP(arena_deinit) struct arena arena = {0};
@@ -155,8 +156,8 @@ static bool is_stale(const struct members_node *member, const struct envelope *e
            claims_compare(alive.generation, alive.incarnation, member) < 0;
 }
 
-// Signatures cost more than all else when a fleet starts, as members tell each other whole lists. Nearly all
-// in them is what we hold, and so is what was stored here.
+// Returns true if signature verification can be skipped: the record is from our disk, identical to ours, or
+// stale. Verification dominates the cost of a fleet start, when nodes exchange full member lists.
 static bool is_verified(const struct gossip_record *record, const struct members_node *member,
                         const struct envelope *envelope)
 {
@@ -165,7 +166,8 @@ static bool is_verified(const struct gossip_record *record, const struct members
             (bytes_equal(buffer_view(&member->record), envelope->whole) || is_stale(member, envelope)));
 }
 
-// In a list, what was replaced here since needs no second look; but its signer is to hear of that.
+// Returns true for a record in a synced member list that we have already replaced. It can be ignored unless
+// it comes from its own signer, which must be sent the newer one.
 static bool is_former(const struct gossip_record *record, const struct members_node *member,
                       const struct envelope *envelope)
 {
@@ -173,7 +175,7 @@ static bool is_former(const struct gossip_record *record, const struct members_n
            memcmp(&member->former, &envelope->signature, sizeof member->former) == 0;
 }
 
-bool fleet_take_record(struct fleet *fleet, struct bytes bytes, struct gossip_record *record)
+bool fleet_add_record(struct fleet *fleet, struct bytes bytes, struct gossip_record *record)
 {
     struct envelope envelope;
     if (envelope_parse(bytes, &envelope)) {
@@ -187,14 +189,14 @@ bool fleet_take_record(struct fleet *fleet, struct bytes bytes, struct gossip_re
     record->signer = envelope.signer;
     record->envelope = bytes;
     if (record->is_repair && !node_id_is_zero(&record->from) && !node->is_revoked &&
-        gossip_holds(fleet->gossip, record))
+        gossip_has_record(fleet->gossip, record))
         return true;
     bool is_known = is_verified(record, member, &envelope);
     fleet->self->effort.signatures += !is_known;
     if (node->is_revoked || (!is_known && envelope_verify(&envelope, &fleet->self->fleet, &node->key, NULL)))
         fleet->self->rejected++;
     else
-        take_member(fleet, &envelope, record);
+        add_member(fleet, &envelope, record);
     return true;
 }
 

@@ -1,9 +1,8 @@
-// fleet.h - this node among the others: who is there, and what each may do.
+// fleet.h - fleet membership as the core sees it: which nodes are online and what each may do.
 //
-// Gossip decides what to send to whom and what it believes of whom (gossip/gossip.h). Here its records are
-// signed and verified (fleet.c), and what it believes is put in the words of the rest of the core and of
-// people (fleet_view.c). What follows from a change of membership is done by inbox/fleet_follow.h;
-// transport/peers.h seals and opens the packets.
+// The gossip layer (gossip/gossip.h) detects failures and decides what to send. This module signs and
+// verifies its records (fleet.c) and presents its state to the rest of the core and to users (fleet_view.c).
+// inbox/fleet_follow.h reacts to membership changes; transport/peers.h encrypts and decrypts the packets.
 #ifndef NODE_CORE_MEMBERSHIP_FLEET_H
 #define NODE_CORE_MEMBERSHIP_FLEET_H
 
@@ -21,123 +20,132 @@ struct directory_node;
 struct gossip_record;
 
 enum {
-    FLEET_CLASS_RECORD = RUMOR_NEWS, // a signed record, whole
-    FLEET_CLASS_ID = RUMOR_NEWS + 1, // the id of a larger one: fetch it
-    FLEET_HOUR_MS = 3600 * 1000,     // who came back within it may hold newer promises
+    FLEET_CLASS_RECORD = RUMOR_NEWS, // rumor that carries a complete signed record
+    FLEET_CLASS_ID = RUMOR_NEWS + 1, // rumor that carries the id of a larger record to fetch
+    FLEET_HOUR_MS = 3600 * 1000,     // a node that returned within this time may know newer epochs
 };
 
 struct fleet {
     struct self *self;
     struct twin twin;
-    struct gossip *gossip; // owned; NULL until the disk is read: it settles among those it knows at its start
-    struct buffer *stored; // owned: what members said about themselves, from the disk, until then
+    struct gossip *gossip; // owned; NULL until the disk is loaded, because gossip starts from the known nodes
+    struct buffer *stored; // owned; membership records from disk, held until gossip starts
     size_t stored_count, stored_capacity;
     struct address seeds[LIMIT_ADDRESS_COUNT_MAX];
     size_t seed_count;
-    // Of what gossip was last told.
-    uint64_t table_generation, told_directory_generation, told_event_generation;
-    uint64_t returned_ms; // monotonic: when this node itself came back, from a boot or a gap
-    uint64_t recheck_ms;  // monotonic: a returned node may own from then on; UINT64_MAX: none waits
-    uint8_t free_slots;   // of this node
-    bool is_dirty;        // ownership has to be worked out anew
-    bool has_changed;     // some member: perhaps so
+    // Generations of the data that was last passed to gossip.
+    uint64_t table_generation, directory_generation, event_generation;
+    uint64_t returned_ms; // monotonic time at which this node started or woke from a suspension
+    uint64_t recheck_ms;  // monotonic time at which a returning node may own jobs again, or UINT64_MAX
+    uint8_t free_slots;   // free run slots on this node
+    bool is_dirty;        // ownership must be recomputed
+    bool has_changed;     // a member changed, so ownership may need recomputing
 };
 
 enum fleet_state {
-    FLEET_UNHEARD, // the directory knows it, but no word of it has come since this node began
+    FLEET_UNHEARD, // in the directory, but not heard from since this node started
     FLEET_ALIVE,
     FLEET_SUSPECT,
     FLEET_DEAD,
-    FLEET_LEFT, // by its own word, or it was expelled
+    FLEET_LEFT, // left voluntarily or was expelled
 };
 
 // --- this node ---
 
-bool fleet_is_out(const struct fleet *fleet); // expelled, or a copy that stands aside: silent, starts nothing
-// Drained, a full or broken disk, or a runner that starts none: no.
+bool fleet_is_out(const struct fleet *fleet); // true if this node is expelled or a passive clone
+// Returns true if this node accepts jobs. It does not if it is drained, has no slots, or its disk is full or
+// failed.
 bool fleet_takes_work(const struct fleet *fleet);
-bool fleet_is_alone(const struct fleet *fleet);    // no other node is counted
-bool fleet_is_isolated(const struct fleet *fleet); // nobody answers this node any more
-// Since the start, or the last gap, every member was heard or asked in vain.
+bool fleet_is_alone(const struct fleet *fleet);    // true if no other node is counted
+bool fleet_is_isolated(const struct fleet *fleet); // true if no peer answers this node
+// Returns true once every node has replied or timed out since this node started or woke up.
 bool fleet_is_settled(const struct fleet *fleet);
-// This node of a large fleet has just started: it learns of all others at once, as they may of it.
+// Returns true while this node is bootstrapping into a large fleet and learns of many nodes at once.
 bool fleet_is_starting(const struct fleet *fleet);
-// How long a node that came back keeps and does not own: twice the suspicion minimum.
+// Returns how long a returning node acts only as a replica before it may own jobs: twice the minimum
+// suspicion time.
 uint64_t fleet_returning_ms(const struct fleet *fleet);
 
-// --- any node, as seen from here ---
+// --- this node's view of any node ---
 
 enum fleet_state fleet_state_of(const struct fleet *fleet, const struct node_id *id);
 bool fleet_is_expelled(const struct fleet *fleet, const struct node_id *id);
-// Heard, alive or suspect, no doubt about its key: may keep records.
+// Returns true if the node has been heard from, is alive or suspect, and has a valid key. Such a node may be
+// a replica.
 bool fleet_is_counted(const struct fleet *fleet, const struct node_id *id);
-// Counted, and it says that it takes work. Whether it came back a moment ago is for job/owner_view.h.
+// Returns true if the node is counted and accepts work. The delay for returning nodes is applied in
+// job/owner_view.h.
 bool fleet_may_own(const struct fleet *fleet, const struct node_id *id);
-// Its disk is not known to be broken: what it is given outlives its process.
-bool fleet_keeps(const struct fleet *fleet, const struct node_id *id);
-// Dead, left, or unheard although the fleet has settled and it had time to answer: nobody waits for it. A
-// node that has just started anew is not gone: it may have run what nobody else knows of.
+// Returns true if the node is counted and its disk is not known to have failed.
+bool fleet_can_store(const struct fleet *fleet, const struct node_id *id);
+// Returns true if the node need not be waited for: it is dead, has left, or has not replied in time since the
+// fleet settled. A node that just restarted is not gone, because it may know of runs that no other node does.
 bool fleet_is_gone(const struct fleet *fleet, const struct node_id *id);
-// Where it is reached, as far as is known. False: nobody knows.
+// Gets the node's network address. Returns false if none is known.
 bool fleet_address(const struct fleet *fleet, const struct node_id *id, struct address *ret_address);
-uint32_t fleet_clock_error_ms(const struct fleet *fleet, const struct node_id *id); // as it says itself
-// Trusts its clock, and knows it to be at most so wrong (0: no matter how wrong).
+uint32_t fleet_clock_error_ms(const struct fleet *fleet, const struct node_id *id); // as self-reported
+// Returns true if the node trusts its clock and its error is at most `error_max_ms` (0 for no limit).
 bool fleet_trusts_clock(const struct fleet *fleet, const struct node_id *id, uint64_t error_max_ms);
-// `tag` is a time zone (proto/member.h).
+// Returns true if the node knows the time zone with this tag (proto/member.h).
 bool fleet_knows_zone(const struct fleet *fleet, const struct node_id *id, uint32_t tag);
-// What it has for runs, as it told last; NULL: it has told nothing.
+// Returns the resources that the node last advertised, or NULL if it has advertised none.
 const struct resources *fleet_capacity(const struct fleet *fleet, const struct node_id *id);
-// Runs it could start at once, as its last ping said: a hint. Of this node, as it is.
+// Returns the node's free run slots. Exact for this node; for a peer it is a hint from its last ping.
 uint8_t fleet_free_slots(const struct fleet *fleet, const struct node_id *id);
-uint64_t fleet_generation(const struct fleet *fleet, const struct node_id *id); // of another; 0: not known
+uint64_t fleet_generation(const struct fleet *fleet, const struct node_id *id); // for a peer; 0 if unknown
 
-// Members that are not dead or left, but this node; at most `room`. Only those that came into this node's
-// view, or back into it, within so long; UINT64_MAX: all.
-size_t fleet_list(const struct fleet *fleet, uint64_t within_ms, struct node_id *ids, size_t room);
+// Lists up to `capacity` live peers whose state changed within the last `within_ms`, or all live peers if
+// that is UINT64_MAX. Returns their number.
+size_t fleet_list(const struct fleet *fleet, uint64_t within_ms, struct node_id *ids, size_t capacity);
 
-// --- for people ---
+// --- display ---
 
-// "": the id is zero, nobody's; "?": it is unknown here.
+// Returns the node's name, "" for the zero id, or "?" for an unknown id.
 const char *fleet_node_name(const struct fleet *fleet, const struct node_id *id);
-// Of several nodes that had the name, the one that is here. False: nobody ever had it.
+// Finds a node by name, preferring one that is present if the name was reused. Returns false if no node ever
+// had it.
 bool fleet_find_node(const struct fleet *fleet, const char *name, struct node_id *ret_id) WARN_UNUSED;
-// It is not here, and nobody looks for it: a later machine has its name, or it was gone before this one came.
-bool fleet_is_history(const struct fleet *fleet, const struct directory_node *node);
-// A row of `members`. It points to the node and to `address`.
+// Returns true for an absent node that is no longer expected: its name was reused, or it was admitted over a
+// day ago and this node has never heard of it.
+bool fleet_is_obsolete(const struct fleet *fleet, const struct directory_node *node);
+// Fills in a row for the `members` command. The row points into `node` and `address`.
 void fleet_show_member(const struct fleet *fleet, const struct directory_node *node,
                        struct control_member *ret_member, char address[ADDRESS_TEXT_ROOM]);
 // Adds to the counts of alive, suspect and dead members.
 void fleet_count_members(const struct fleet *fleet, struct control_status *status);
 
-// --- what this node says ---
+// --- announcements by this node ---
 
-void fleet_renew(struct fleet *fleet);       // what our alive record says has changed
-void fleet_renew_later(struct fleet *fleet); // the same, of what few ask for
-void fleet_dirty(struct fleet *fleet); // something that ownership depends on has: all jobs are looked at anew
+void fleet_renew(struct fleet *fleet);       // call when the content of our alive record changes
+void fleet_renew_later(struct fleet *fleet); // like fleet_renew(), for non-urgent changes
+void fleet_dirty(struct fleet *fleet);       // requests re-ranking of all jobs
 void fleet_set_free_slots(struct fleet *fleet, size_t count);
-void fleet_leave(struct fleet *fleet); // signs that this node goes for good, and tells it
-// What the alive record of this node has to say now. To be signed at once: it points to the node's addresses.
+void fleet_leave(struct fleet *fleet); // signs and gossips this node's permanent departure
+// Builds this node's current alive record. It points to the node's addresses, so sign it immediately.
 struct member_alive fleet_describe_self(const struct fleet *fleet, uint64_t incarnation);
-// Appends the envelope to `out` and frees the body. Returns `out` as gossip takes it.
+// Signs `body`, appends the envelope to `out` and frees `body`. Returns a gossip record that points into
+// `out`.
 struct gossip_record fleet_sign(struct fleet *fleet, enum envelope_kind kind, struct buffer *body,
                                 struct buffer *out);
-void fleet_sign_self(struct fleet *fleet, struct buffer *out); // an alive record as of now, for a twin alone
-// A record that is new here: tell it on. `from`: who told us, NULL nobody.
+// Signs a fresh alive record to send to a clone
+void fleet_sign_self(struct fleet *fleet, struct buffer *out);
+// Gossips a record that is new to this node. `from` is the node that sent it, or NULL.
 void fleet_spread(struct fleet *fleet, const struct record_id *id, struct bytes envelope,
                   const struct node_id *from);
 
-// --- what members say ---
+// --- records from other nodes ---
 
-// Verifies a record about membership (kinds 30-32) and gives it to gossip. The caller says in `record` who
-// sent it and what that one vouches for. False: its signer is not a member here yet; it may be tried again
+// Verifies a membership record (kinds 30-32) and passes it to gossip. The caller sets the sender and what it
+// vouches for in `record`. Returns false if the signer is not in the directory yet; the caller may retry
 // later.
-bool fleet_take_record(struct fleet *fleet, struct bytes bytes, struct gossip_record *record);
-// A datagram to there could not leave: who lives there is asked for through others at once.
-void fleet_unsent(struct fleet *fleet, const struct address *to);
+bool fleet_add_record(struct fleet *fleet, struct bytes bytes, struct gossip_record *record);
+// Reports that a datagram to `to` could not be sent, so that the node at that address is probed indirectly at
+// once.
+void fleet_send_failed(struct fleet *fleet, const struct address *to);
 
-// What a member last said of itself is kept on disk, so that after a start it is known where it was.
-void fleet_load_member(struct fleet *fleet, struct bytes envelope); // while the disk is read
-// An empty record: it is forgotten.
+// Each node's latest membership record is persisted, so that its address is known after a restart.
+void fleet_load_member(struct fleet *fleet, struct bytes envelope); // call while loading the disk
+// Persists a node's membership record, or deletes it if `record` is empty.
 void fleet_write_member(struct fleet *fleet, const struct node_id *id, enum effect_write_class class,
                         struct bytes record);
 

@@ -65,7 +65,7 @@ bool fleet_may_own(const struct fleet *fleet, const struct node_id *id)
     return fleet_is_counted(fleet, id) && member->takes_work;
 }
 
-bool fleet_keeps(const struct fleet *fleet, const struct node_id *id)
+bool fleet_can_store(const struct fleet *fleet, const struct node_id *id)
 {
     if (node_id_equal(id, &fleet->self->id))
         return fleet->self->storage != EVENT_STORAGE_FAILED;
@@ -118,7 +118,7 @@ bool fleet_knows_zone(const struct fleet *fleet, const struct node_id *id, uint3
     return member && member_knows_zone(&member->zones, tag);
 }
 
-void fleet_unsent(struct fleet *fleet, const struct address *to)
+void fleet_send_failed(struct fleet *fleet, const struct address *to)
 {
     const struct members *members = gossip_members(fleet->gossip);
     struct address address;
@@ -139,14 +139,14 @@ bool fleet_is_settled(const struct fleet *fleet)
 
 bool fleet_is_starting(const struct fleet *fleet)
 {
-    return fleet->gossip && introducer_is_rush(fleet->gossip);
+    return fleet->gossip && introducer_is_startup(fleet->gossip);
 }
 
-size_t fleet_list(const struct fleet *fleet, uint64_t within_ms, struct node_id *ids, size_t room)
+size_t fleet_list(const struct fleet *fleet, uint64_t within_ms, struct node_id *ids, size_t capacity)
 {
     size_t count = 0;
     const struct members *members = gossip_members(fleet->gossip);
-    for (size_t i = 0; i < members->count && count < room; i++) {
+    for (size_t i = 0; i < members->count && count < capacity; i++) {
         const struct members_node *member = members->nodes[i];
         if (!members_is_self(members, member) && members_is_live(member) &&
             fleet->self->now_ms - member->state_ms < within_ms)
@@ -157,17 +157,17 @@ size_t fleet_list(const struct fleet *fleet, uint64_t within_ms, struct node_id 
 
 bool fleet_is_out(const struct fleet *fleet)
 {
-    return fleet->self->is_expelled || fleet->twin.is_aside;
+    return fleet->self->is_expelled || fleet->twin.is_passive;
 }
 
-// With a full disk others do the work. Where there is nobody else, it is done here as long as the room of the
-// ballast lasts: what ran is better than what was missed. Jobs each node sees to itself go on too.
+// A node with a full disk leaves jobs to its peers. If it is alone, it keeps running them on the space freed
+// by the reserve file rather than miss them. Per-node jobs also continue.
 bool fleet_takes_work(const struct fleet *fleet)
 {
-    bool has_room = fleet->self->storage == EVENT_STORAGE_OK ||
-                    (fleet->self->storage == EVENT_STORAGE_FULL && fleet_is_alone(fleet));
+    bool has_space = fleet->self->storage == EVENT_STORAGE_OK ||
+                     (fleet->self->storage == EVENT_STORAGE_FULL && fleet_is_alone(fleet));
     return fleet->self->is_ready && fleet->self->slots && !fleet->self->drained && !fleet_is_out(fleet) &&
-           has_room;
+           has_space;
 }
 
 bool fleet_is_gone(const struct fleet *fleet, const struct node_id *id)
@@ -184,9 +184,9 @@ uint64_t fleet_returning_ms(const struct fleet *fleet)
     return 2 * suspicion_minimum_ms(members_live_count(gossip_members(fleet->gossip)));
 }
 
-// --- for people ---
+// --- display ---
 
-enum { AWAITED_MS = 24 * 3600 * 1000 }; // a machine that was let in, until its agent is started
+enum { AWAITED_MS = 24 * 3600 * 1000 }; // time for an admitted node to start its agent
 
 const char *fleet_node_name(const struct fleet *fleet, const struct node_id *id)
 {
@@ -224,7 +224,7 @@ bool fleet_find_node(const struct fleet *fleet, const char *name, struct node_id
     return is_found;
 }
 
-bool fleet_is_history(const struct fleet *fleet, const struct directory_node *node)
+bool fleet_is_obsolete(const struct fleet *fleet, const struct directory_node *node)
 {
     enum control_state state = state_of(fleet, &node->id);
     bool is_forgotten = state == CONTROL_UNHEARD && !gossip_find(fleet->gossip, &node->id) &&
@@ -257,7 +257,7 @@ static void show_self(const struct fleet *fleet, struct control_member *member,
 static void show_other(const struct fleet *fleet, const struct members_node *node,
                        struct control_member *member, char address[ADDRESS_TEXT_ROOM])
 {
-    const unsigned chance_max = 2; // so many in a row may be lost on any link
+    const unsigned loss_max = 2; // this many consecutive datagrams may be lost on a healthy link
     struct address reached;
     if (members_address(node, &reached))
         address_print(&reached, address);
@@ -267,7 +267,7 @@ static void show_other(const struct fleet *fleet, const struct members_node *nod
     member->version = node->version;
     member->generation = node->generation;
     member->silent_ms = fleet->self->now_ms - MAX_OF(node->heard_ms, fleet->self->booted_ms);
-    member->only_streams = node->stream_acks > chance_max;
+    member->is_tcp_only = node->stream_acks > loss_max;
     member->lacks_zones = lacks_zones(&node->zones);
     member->clock_known = node->clock.known;
     member->clock_offset_ms = node->clock.known ? node->clock.offset_ms : 0;

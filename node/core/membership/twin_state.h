@@ -1,34 +1,34 @@
-// twin_state.h - what the rest of the core asks about a copy of this node (inbox/twin.h).
+// twin_state.h - clone detection state that the rest of the core needs (inbox/twin.h).
 //
-// Two processes with one key find out in inbox/twin.c which of them is the node. The rooms below need to know
-// only how that went: who stands aside says and starts nothing (fleet_is_out), and the node tells where its
-// copy is.
+// When two processes share one node key, inbox/twin.c decides which one is the real node. Lower modules need
+// only the outcome: the passive clone sends and starts nothing (fleet_is_out), and the active node advertises
+// the clone's address.
 #ifndef NODE_CORE_MEMBERSHIP_TWIN_STATE_H
 #define NODE_CORE_MEMBERSHIP_TWIN_STATE_H
 
 #include "proto/address.h"
 
 enum {
-    TWIN_ASK_MS = 10 * 1000,
-    TWIN_NOTED_MS = 3 * TWIN_ASK_MS, // a copy that has not called for so long is one no more
-    TWIN_GONE_MS = 10 * 60 * 1000,   // the other is gone for good: the copy goes on in its place
-    TWIN_TIE_MS = 5000,              // who is older by less is not older
-    TWIN_MEETING_COUNT_MAX = 4,      // claims and answers; then the instances decide
-    TWIN_TOLD_COUNT = 3,             // members that are told at once
+    TWIN_PROBE_MS = 10 * 1000,
+    TWIN_EXPIRY_MS = 3 * TWIN_PROBE_MS, // a clone that is silent for this long is forgotten
+    TWIN_GONE_MS = 10 * 60 * 1000,      // a clone takes over after the original is silent for this long
+    TWIN_TIE_MS = 5000,                 // smaller differences in age count as a tie
+    TWIN_ROUNDS_MAX = 4,                // rounds of negotiation before instance ids break the tie
+    TWIN_NOTIFY_COUNT = 3,              // number of peers that are notified directly
 };
 
-#define TWIN_META "aside" // where the other is; none: this is the node
+#define TWIN_META "aside" // meta key for the original's address; absent unless this is a passive clone
 
 struct twin {
-    uint64_t speaking_ms; // since when this process speaks as the node
-    uint64_t said_ms;     // when it last spoke above the other
-    bool is_untold;       // that is not out yet
-    uint8_t other[16];    // instance of the one heard last
-    unsigned meeting_count;
-    bool is_aside;
-    struct address address; // ASIDE: where the other is; else where a copy stands aside
-    uint64_t heard_ms;      // when it was last heard; 0: there is none
-    uint64_t ask_ms;        // the next call
+    uint64_t active_ms;  // time since which this process has acted as the node
+    uint64_t refuted_ms; // time at which this process last overrode the other's alive record
+    bool is_unsent;      // the overriding record has not been sent yet
+    uint8_t other[16];   // instance id of the other process last heard from
+    unsigned round_count;
+    bool is_passive;
+    struct address address; // address of the other process: the original or the passive clone
+    uint64_t heard_ms;      // time at which the other process was last heard from, or 0 if none
+    uint64_t probe_ms;      // time of the next attempt to contact the other process
 };
 
 #endif

@@ -1,11 +1,11 @@
-// executor.h - this node carries out an attempt at a job that another owns (rule 8); schedule/handover.h is
-// the owner's side.
+// executor.h - executor side of remote dispatch: runs an attempt of a job that another node owns (rule 8).
+// schedule/handover.h is the owner's side.
 //
-// It goes by a tell only from the node that holds the job as far as it knows and is among its keepers, under
-// that very epoch, and for this generation of itself. Then the attempt waits and runs here like one of its
-// own, and it alone says how that ended, also when it never started. What has not started it gives up for
-// ever when it answers a take, takes the job itself or has slept. A tell is repeated until the end is known,
-// and starts nothing twice.
+// A dispatch is accepted only from the node that this node knows as the owner and ranks among the replicas,
+// in exactly the promised epoch, and for this node's current generation. The attempt then queues and runs
+// like a local one, and only the executor reports its result, even if it never started. Unstarted attempts
+// are abandoned for good when this node answers a takeover, takes the job over itself, or resumes from
+// suspend. The owner repeats a dispatch until it sees the result; repeats never start a second run.
 #ifndef NODE_CORE_OWNERSHIP_EXECUTOR_H
 #define NODE_CORE_OWNERSHIP_EXECUTOR_H
 
@@ -15,11 +15,11 @@
 struct takeovers;
 
 enum {
-    EXECUTOR_AWAKE_MS = 2000,            // what is read sooner after a sleep may have been said before it
-    EXECUTOR_UNSTARTED_COUNT_MAX = 2048, // ends of one job without a start, until they are forgotten
+    EXECUTOR_AWAKE_MS = 2000, // dispatches are ignored this long after a resume, as they may be stale
+    EXECUTOR_UNSTARTED_COUNT_MAX = 2048, // maximum remembered results per job for attempts that never started
 };
 
-// Message TELL, of either side; false: malformed.
-bool executor_hear(struct takeovers *takeovers, const struct node_id *from, struct bytes body);
+// Handles MESSAGE_DISPATCH, as executor or as owner. Returns false if it is malformed.
+bool executor_receive(struct takeovers *takeovers, const struct node_id *from, struct bytes body);
 
 #endif

@@ -19,8 +19,8 @@
 
 #include <string.h>
 
-// A job that each node sees to itself has no rank to wait for and nobody to take it from.
-static void own_each(struct takeovers *takeovers, struct job *job)
+// Acquires or releases a per-node job, which needs no ranking and no takeover.
+static void own_per_node(struct takeovers *takeovers, struct job *job)
 {
     assert(job->row && job->spec.is_per_node);
     if (!jobs_runs_on(takeovers->jobs, job, &takeovers->self->id) ||
@@ -31,66 +31,69 @@ static void own_each(struct takeovers *takeovers, struct job *job)
         return;
     }
     if (job->tenure.role != TENURE_OWNER) {
-        // Above every earlier one, so that what was claimed before a boot or a gap is seen to be given up.
-        uint64_t boots = takeovers->self->generation >> MEMBER_GENERATION_CHANCE_BITS;
+        // The epoch exceeds all earlier ones, which marks claims from before a restart or suspend as
+        // abandoned.
+        uint64_t boots = takeovers->self->generation >> MEMBER_GENERATION_RANDOM_BITS;
         tenure_own_each(&job->tenure, &takeovers->self->id, boots);
     }
-    // Others may have told what this node claimed before its disk was put back.
-    triggers_take_up(takeovers->schedule, job);
+    // Peers may have returned claims that this node made before its disk was restored.
+    triggers_recover(takeovers->schedule, job);
 }
 
-static void explain_nobody(const struct takeovers *takeovers, struct job *job, const struct owner_rank *rank)
+static void update_eligibility(const struct takeovers *takeovers, struct job *job,
+                               const struct owner_rank *rank)
 {
-    bool is_said = reason_code(job->problem) == REASON_NO_ELIGIBLE_NODE;
-    if (rank->nobody_eligible && (!job->problem || is_said))
+    bool is_reported = reason_code(job->problem) == REASON_NO_ELIGIBLE_NODE;
+    if (rank->none_eligible && (!job->problem || is_reported))
         jobs_set_problem(
             job, reason_make(REASON_NO_ELIGIBLE_NODE, owner_explain(takeovers->jobs, job).packed).packed);
-    else if (!rank->nobody_eligible && is_said)
+    else if (!rank->none_eligible && is_reported)
         jobs_clear_problem(job);
 }
 
-// This node has just come, and somebody who is here has owned the job meanwhile: it waits, so that a node
-// that comes and goes does not drag its jobs along.
+// Returns true if this node has just returned and a live node owns the job. Waiting keeps a flapping node
+// from pulling its jobs back and forth.
 static bool must_wait(struct takeovers *takeovers, const struct job *job)
 {
-    const struct node_id *present = &job->tenure.promised.node;
+    const struct node_id *current = &job->tenure.promised.node;
     uint64_t until_ms = takeovers->fleet->returned_ms + fleet_returning_ms(takeovers->fleet);
-    if (node_id_is_zero(present) || node_id_equal(present, &takeovers->self->id) ||
-        takeovers->self->now_ms >= until_ms || !fleet_is_counted(takeovers->fleet, present) ||
-        !fleet_may_own(takeovers->fleet, present))
+    if (node_id_is_zero(current) || node_id_equal(current, &takeovers->self->id) ||
+        takeovers->self->now_ms >= until_ms || !fleet_is_counted(takeovers->fleet, current) ||
+        !fleet_may_own(takeovers->fleet, current))
         return false;
     takeovers->fleet->recheck_ms = MIN_OF(takeovers->fleet->recheck_ms, until_ms);
     return true;
 }
 
-// This node let go of the job only to take it anew, and who is named has just come and waits. Mostly such a
-// one is not named yet, but to a node that has just come itself nobody is a newcomer (job/owner_view.c).
-static bool stands_in(const struct takeovers *takeovers, const struct job *job, const struct node_id *named)
+// Returns true if this node should keep a job that it dropped only to repeat the takeover, because the
+// first-ranked node has just returned and will wait. This happens when this node is new too
+// (job/owner_view.c).
+static bool stands_in(const struct takeovers *takeovers, const struct job *job, const struct node_id *first)
 {
-    if (job->takeover.repeat_reason != TAKEOVER_ANEW_RETURN || !fleet_takes_work(takeovers->fleet))
+    if (job->takeover.repeat_reason != TAKEOVER_REPEAT_RETURN || !fleet_takes_work(takeovers->fleet))
         return false;
-    const struct members_node *member = gossip_find(takeovers->fleet->gossip, named);
+    const struct members_node *member = gossip_find(takeovers->fleet->gossip, first);
     return member && takeovers->self->now_ms < member->heard_since_ms + fleet_returning_ms(takeovers->fleet);
 }
 
-// Works out whose the job is, and does what follows from it.
-static void follow(struct takeovers *takeovers, struct job *job)
+// Recomputes the job's owner, and starts or abandons a takeover accordingly.
+static void update_owner(struct takeovers *takeovers, struct job *job)
 {
-    struct owner_rank rank = {0}; // stays empty where it is enough to know that the job is another's
+    struct owner_rank rank = {0}; // left empty if another node is known to rank first
     if (job->spec.is_per_node) {
-        own_each(takeovers, job);
+        own_per_node(takeovers, job);
         job->ranking.records_skips = jobs_runs_on(takeovers->jobs, job, &takeovers->self->id);
-        stall_follow(takeovers->schedule, job);
+        stall_update(takeovers->schedule, job);
         schedule_job(takeovers->schedule, job);
         return;
     }
-    if (job->takeover.repeat_reason == TAKEOVER_ANEW_RETURN || !owner_is_another(takeovers->jobs, job))
+    if (job->takeover.repeat_reason == TAKEOVER_REPEAT_RETURN || !owner_is_another(takeovers->jobs, job))
         owner_rank(takeovers->jobs, job, NULL, 0, &rank);
-    explain_nobody(takeovers, job, &rank);
-    stall_follow(takeovers->schedule, job); // as long as this node is the one to settle what passed
+    update_eligibility(takeovers, job, &rank);
+    stall_update(takeovers->schedule, job); // while this node is still responsible for the skipped due times
     bool is_first = rank.count && node_id_equal(&rank.nodes[0], &takeovers->self->id);
-    job->ranking.records_skips = is_first && rank.nobody_eligible && fleet_is_settled(takeovers->fleet);
-    is_first = !rank.nobody_eligible && (is_first || stands_in(takeovers, job, &rank.nodes[0]));
+    job->ranking.records_skips = is_first && rank.none_eligible && fleet_is_settled(takeovers->fleet);
+    is_first = !rank.none_eligible && (is_first || stands_in(takeovers, job, &rank.nodes[0]));
     if (is_first && job->tenure.role == TENURE_NOT_MINE && !job->takeover.retry_ms &&
         fleet_is_settled(takeovers->fleet) && !must_wait(takeovers, job))
         takeover_start(takeovers, job);
@@ -98,36 +101,38 @@ static void follow(struct takeovers *takeovers, struct job *job)
         takeover_drop(takeovers, job);
     takeover_check(takeovers, job);
     if (job->tenure.role == TENURE_OWNER)
-        triggers_take_up(takeovers->schedule, job); // an executor may have died
+        triggers_recover(takeovers->schedule, job); // an executor may have died
     if (job->tenure.role == TENURE_NOT_MINE)
         takeover_cancel_repeat(job);
     schedule_job(takeovers->schedule, job);
 }
 
-// Members change all the time: to follow them takes a part of the time and not all of it.
-static void rest(struct takeovers *takeovers)
+// Delays the next ranking in proportion to its cost, so that constant membership changes cannot take all the
+// CPU time.
+static void throttle(struct takeovers *takeovers)
 {
     size_t members = members_live_count(gossip_members(takeovers->fleet->gossip));
-    uint64_t pause_ms = (takeovers->jobs->count + OWNER_PRINT_SCORES) * members / OWNER_SCORES_PER_MS;
-    takeovers->jobs->owners.again_ms =
-        takeovers->self->now_ms + MIN_OF(pause_ms, (uint64_t)OWNER_AGAIN_MS_MAX);
+    uint64_t pause_ms = (takeovers->jobs->count + OWNER_HASH_SCORES) * members / OWNER_SCORES_PER_MS;
+    takeovers->jobs->owners.next_ms =
+        takeovers->self->now_ms + MIN_OF(pause_ms, (uint64_t)OWNER_DELAY_MS_MAX);
 }
 
 bool owner_has_changed(struct takeovers *takeovers)
 {
-    const struct hash before = takeovers->jobs->owners.print;
-    takeovers->jobs->owners.print = owner_view_print(takeovers->jobs);
-    rest(takeovers);
-    return !hash_equal(&before, &takeovers->jobs->owners.print);
+    const struct hash before = takeovers->jobs->owners.fingerprint;
+    takeovers->jobs->owners.fingerprint = owner_view_hash(takeovers->jobs);
+    throttle(takeovers);
+    return !hash_equal(&before, &takeovers->jobs->owners.fingerprint);
 }
 
 void owner_all(struct takeovers *takeovers)
 {
     takeovers->fleet->recheck_ms = UINT64_MAX;
-    rest(takeovers);
-    takeovers->jobs->owners.view.count = 0; // whoever is returning is noted anew
+    throttle(takeovers);
+    // Forces a rebuild of the view, including which nodes are returning
+    takeovers->jobs->owners.view.count = 0;
     for (size_t i = 0; i < takeovers->jobs->count; i++)
-        owner_job(takeovers->jobs, takeovers->jobs->items[i]);
+        owner_enqueue(takeovers->jobs, takeovers->jobs->items[i]);
 }
 
 void owner_work(struct takeovers *takeovers)
@@ -135,12 +140,12 @@ void owner_work(struct takeovers *takeovers)
     struct owners *owners = &takeovers->jobs->owners;
     while (takeovers->self->is_ready && !takeovers->self->effort.is_brief && owners->next < owners->end &&
            takeovers->self->effort.scores < OWNER_STEP_SCORES) {
-        struct job *job = takeovers->jobs->by_index[owners->line[owners->next++]];
+        struct job *job = takeovers->jobs->by_index[owners->queue[owners->next++]];
         if (!job || !job->ranking.is_queued)
-            continue; // it was deleted; perhaps another has its place
+            continue; // the job was deleted, and its index may have been reused
         job->ranking.is_queued = false;
         if (job->row)
-            follow(takeovers, job);
+            update_owner(takeovers, job);
         takeovers->self->effort.scores += OWNER_JOB_SCORES;
     }
     if (owners->next == owners->end)

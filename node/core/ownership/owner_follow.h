@@ -1,8 +1,8 @@
-// owner_follow.h - works out whose a job is, and does what follows from it.
+// owner_follow.h - recomputes job ownership and acts on the result.
 //
-// job/owner.h says who is named; here this node acts on it: it takes the job (takeover.h), gives up taking
-// it, or sees to a job that nobody may own or that each node runs for itself. A node that came back a moment
-// ago waits, so that one that comes and goes does not drag its jobs along.
+// job/owner.h ranks the nodes. Based on that ranking, this module starts or abandons a takeover (takeover.h),
+// and handles per-node jobs and jobs without an eligible node. A node that has just returned waits first, so
+// that a flapping node does not pull its jobs back and forth.
 #ifndef NODE_CORE_OWNERSHIP_OWNER_FOLLOW_H
 #define NODE_CORE_OWNERSHIP_OWNER_FOLLOW_H
 
@@ -10,12 +10,11 @@
 
 struct takeovers;
 
-// Ownership of every job has to be worked out anew: all stand in line (struct owners).
+// Queues all jobs for recomputing their owner (struct owners).
 void owner_all(struct takeovers *takeovers);
-// Members or the directory have changed. Does any job have to stand in line because of it? Not to be asked
-// before again_ms.
+// Returns true if a change of members or the directory affects the ranking. Do not call before `again_ms`.
 bool owner_has_changed(struct takeovers *takeovers);
-// Works off some of the line; after every event.
+// Processes a bounded batch of the queued jobs. Called after every event.
 void owner_work(struct takeovers *takeovers);
 
 #endif

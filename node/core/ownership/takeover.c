@@ -20,7 +20,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-// --- what is known of a job ---
+// --- open due times ---
 
 bool takeover_is_running_here(const struct takeovers *takeovers, const struct known_due *due)
 {
@@ -42,29 +42,30 @@ size_t takeover_find_open(const struct takeovers *takeovers, const struct job *j
                           struct message_stretch out[MESSAGE_STRETCH_MAX])
 {
     size_t count = 0;
-    bool is_next = false; // to the one before
-    for (size_t i = 0; i < job->known.count; i++) {
-        const struct known_due *due = &job->known.items[i];
+    bool is_adjacent = false; // the previous due time was open, so its range continues
+    for (size_t i = 0; i < job->attempts.count; i++) {
+        const struct known_due *due = &job->attempts.items[i];
         if (!hash_is_zero(&due->key.cause))
             continue;
         bool is_open = takeover_is_unsettled(takeovers, job, due);
-        if (is_open && !is_next && count < MESSAGE_STRETCH_MAX)
+        if (is_open && !is_adjacent && count < MESSAGE_STRETCH_MAX)
             out[count++].first_ms = due->key.due_ms;
         if (is_open) {
-            assert(count > 0 && out[count - 1].first_ms <= due->key.due_ms); // they are known by due time
+            // The table is sorted by due time
+            assert(count > 0 && out[count - 1].first_ms <= due->key.due_ms);
             out[count - 1].last_ms = due->key.due_ms;
         }
-        is_next = is_open;
+        is_adjacent = is_open;
     }
     return count;
 }
 
-// What the taker says of a job: how far it knows it.
-static struct message_take_job describe(const struct takeovers *takeovers, const struct job *job,
-                                        uint64_t epoch_number)
+// Builds a job's entry in a TAKE message: the epoch, the lowest cursor and the open due times.
+static struct message_takeover_job build_request(const struct takeovers *takeovers, const struct job *job,
+                                                 uint64_t epoch_number)
 {
     assert(job->tenure.role == TENURE_TAKING);
-    struct message_take_job asked = {
+    struct message_takeover_job asked = {
         .life = job->life, .epoch_number = epoch_number, .decided_ms = INT64_MAX};
     snprintf(asked.job, sizeof asked.job, "%s", job->name);
     for (size_t i = 0; i < job->trigger_count; i++)
@@ -73,23 +74,23 @@ static struct message_take_job describe(const struct takeovers *takeovers, const
     return asked;
 }
 
-// --- taking ---
+// --- sending requests ---
 
-static void forget_asked(struct job *job)
+static void clear_peers(struct job *job)
 {
     free(job->takeover.peers);
     job->takeover.peers = NULL;
     job->takeover.peer_count = job->takeover.peer_capacity = 0;
 }
 
-static struct job_takeover_peer *find_asked(const struct job *job, const struct node_id *id)
+static struct job_takeover_peer *find_peer(const struct job *job, const struct node_id *id)
 {
     return FIND_BY(job->takeover.peers, job->takeover.peer_count, id, id);
 }
 
-bool takeover_asks(const struct job *job, const struct node_id *id)
+bool takeover_is_queried(const struct job *job, const struct node_id *id)
 {
-    return find_asked(job, id) != NULL;
+    return find_peer(job, id) != NULL;
 }
 
 static bool is_awaited(const struct takeovers *takeovers, const struct job_takeover_peer *asked)
@@ -108,9 +109,10 @@ static void note_unsent(struct takeovers *takeovers, struct job *job)
     job->takeover.has_unsent = true;
 }
 
-static void ask_up_to(struct takeovers *takeovers, struct job *job, const struct node_id *id, size_t count)
+static void add_peer_up_to(struct takeovers *takeovers, struct job *job, const struct node_id *id,
+                           size_t count)
 {
-    if (node_id_equal(id, &takeovers->self->id) || node_id_is_zero(id) || find_asked(job, id) ||
+    if (node_id_equal(id, &takeovers->self->id) || node_id_is_zero(id) || find_peer(job, id) ||
         job->takeover.peer_count >= count)
         return;
     *APPEND(job->takeover.peers, job->takeover.peer_count, job->takeover.peer_capacity) =
@@ -118,29 +120,30 @@ static void ask_up_to(struct takeovers *takeovers, struct job *job, const struct
     note_unsent(takeovers, job);
 }
 
-static void ask(struct takeovers *takeovers, struct job *job, const struct node_id *id)
+static void add_peer(struct takeovers *takeovers, struct job *job, const struct node_id *id)
 {
-    ask_up_to(takeovers, job, id, JOBS_ASKED_MAX);
+    add_peer_up_to(takeovers, job, id, JOBS_ASKED_MAX);
 }
 
-// Whoever was handed an attempt may start it until it has answered (rule 8).
-static void ask_executors(struct takeovers *takeovers, struct job *job)
+// Queries the executors of open remote attempts, since an executor may start its attempt until it has replied
+// (rule 8).
+static void add_executors(struct takeovers *takeovers, struct job *job)
 {
     size_t count = job->takeover.peer_count;
-    for (size_t i = 0; i < job->known.count; i++) {
-        const struct known_due *due = &job->known.items[i];
+    for (size_t i = 0; i < job->attempts.count; i++) {
+        const struct known_due *due = &job->attempts.items[i];
         for (size_t k = 0; k < due->attempt_count; k++) {
             const struct known_attempt *attempt = &due->attempts[k];
-            if (attempt->status == LEDGER_OPEN && known_is_handed_over(attempt) &&
+            if (attempt->status == LEDGER_OPEN && known_is_remote(attempt) &&
                 takeover_is_unsettled(takeovers, job, due))
-                ask_up_to(takeovers, job, &attempt->executor, JOBS_ASKED_MAX + PARTS_COUNT_MAX);
+                add_peer_up_to(takeovers, job, &attempt->executor, JOBS_ASKED_MAX + PARTS_COUNT_MAX);
         }
     }
     for (size_t i = count; i < job->takeover.peer_count; i++)
         job->takeover.peers[i].is_executor = true;
 }
 
-static size_t count_executors_asked(const struct job *job)
+static size_t count_executors(const struct job *job)
 {
     size_t count = 0;
     for (size_t i = 0; i < job->takeover.peer_count; i++)
@@ -148,29 +151,29 @@ static size_t count_executors_asked(const struct job *job)
     return count;
 }
 
-// The keepers of this view, and of the views without those that returned within the last hour: they all
-// stand among the first of the order.
-static void ask_keepers(struct takeovers *takeovers, struct job *job)
+// Queries the job's replicas, the nodes that returned within the last hour, and the nodes that were replicas
+// in their absence.
+static void add_replicas(struct takeovers *takeovers, struct job *job)
 {
     struct owner_rank rank;
     struct node_id without[JOBS_ASKED_MAX];
     size_t count = fleet_list(takeovers->fleet, FLEET_HOUR_MS, without, COUNT_OF(without));
     owner_rank(takeovers->jobs, job, NULL, 0, &rank);
     for (size_t i = 0; i < rank.count; i++)
-        ask(takeovers, job, &rank.nodes[i]);
+        add_peer(takeovers, job, &rank.nodes[i]);
     if (!count)
         return;
     owner_rank(takeovers->jobs, job, without, count, &rank);
     for (size_t i = 0; i < rank.count; i++)
-        ask(takeovers, job, &rank.nodes[i]);
+        add_peer(takeovers, job, &rank.nodes[i]);
     for (size_t i = 0; i < count; i++)
-        ask(takeovers, job, &without[i]);
+        add_peer(takeovers, job, &without[i]);
 }
 
-static void begin(struct takeovers *takeovers, struct job *job)
+static void begin_epoch(struct takeovers *takeovers, struct job *job)
 {
     tenure_take(&job->tenure, &takeovers->self->id);
-    known_begin_takeover(&job->known);
+    known_begin_takeover(&job->attempts);
     takeover_write_promise(takeovers, job);
 }
 
@@ -185,20 +188,20 @@ void takeover_start(struct takeovers *takeovers, struct job *job)
     assert(job->row && !job->spec.is_per_node && job->tenure.role != TENURE_OWNER);
     struct node_id previous = job->tenure.promised.node;
     note_previous(takeovers, job, &previous);
-    if (job->tenure.is_told)
+    if (job->tenure.is_executor)
         takeover_drop(takeovers, job);
-    begin(takeovers, job);
-    forget_asked(job);
-    ask_keepers(takeovers, job);
-    ask(takeovers, job, &previous);
+    begin_epoch(takeovers, job);
+    clear_peers(job);
+    add_replicas(takeovers, job);
+    add_peer(takeovers, job, &previous);
     takeover_check(takeovers, job);
 }
 
-static void tell(struct takeovers *takeovers, const struct job *job)
+static void log_takeover(struct takeovers *takeovers, const struct job *job)
 {
-    static const enum reason_code CODES[] = {[TAKEOVER_ANEW_NOT] = REASON_LOG_TOOK_OVER,
-                                             [TAKEOVER_ANEW_RETURN] = REASON_LOG_REACQUIRED_AFTER_RETURN,
-                                             [TAKEOVER_ANEW_NEWS] = REASON_LOG_REACQUIRED_AFTER_RECORDS};
+    static const enum reason_code CODES[] = {[TAKEOVER_REPEAT_NONE] = REASON_LOG_TOOK_OVER,
+                                             [TAKEOVER_REPEAT_RETURN] = REASON_LOG_REACQUIRED_AFTER_RETURN,
+                                             [TAKEOVER_REPEAT_RECORDS] = REASON_LOG_REACQUIRED_AFTER_RECORDS};
     const uint64_t epoch = job->tenure.epoch.number;
     if (job->takeover.peer_count && epoch == 1 && !job->takeover.repeat_reason)
         story_add(takeovers->self, job, NULL, REASON_LOG_FIRST_OWNER, job->takeover.peer_count);
@@ -213,28 +216,30 @@ static void complete(struct takeovers *takeovers, struct job *job)
     job->takeover.was_owned_elsewhere = false;
     tenure_complete(&job->tenure);
     provisional_write_job(takeovers->ledger, job->name);
-    tell(takeovers, job);
+    log_takeover(takeovers, job);
     job->takeover.round = job->takeover.repeat_reason = 0;
-    forget_asked(job);
-    triggers_take_up(takeovers->schedule, job);
-    schedule_job(takeovers->schedule, job); // starts at the end of this step: a pause may come with it
+    clear_peers(job);
+    triggers_recover(takeovers->schedule, job);
+    // Runs start at the end of this step, in case a pause arrives with the reply
+    schedule_job(takeovers->schedule, job);
 }
 
-static bool has_news(const struct takeovers *takeovers, const struct job *job)
+static bool has_new_open(const struct takeovers *takeovers, const struct job *job)
 {
-    for (size_t i = 0; i < job->known.count; i++) {
-        const struct known_due *due = &job->known.items[i];
-        if (known_is_news(&job->known, due, &job->tenure.epoch) && takeover_is_unsettled(takeovers, job, due))
+    for (size_t i = 0; i < job->attempts.count; i++) {
+        const struct known_due *due = &job->attempts.items[i];
+        if (known_is_unqueried(&job->attempts, due, &job->tenure.epoch) &&
+            takeover_is_unsettled(takeovers, job, due))
             return true;
     }
     return false;
 }
 
-// The same nodes are asked again, about all that is known to be open by now.
+// Repeats the takeover with the same nodes, listing all due times now known to be open.
 static void next_round(struct takeovers *takeovers, struct job *job)
 {
     job->takeover.round++;
-    begin(takeovers, job);
+    begin_epoch(takeovers, job);
     for (size_t i = 0; i < job->takeover.peer_count; i++)
         job->takeover.peers[i] = (struct job_takeover_peer){
             .id = job->takeover.peers[i].id, .is_executor = job->takeover.peers[i].is_executor};
@@ -246,11 +251,11 @@ void takeover_check(struct takeovers *takeovers, struct job *job)
 {
     if (job->tenure.role != TENURE_TAKING)
         return;
-    ask_executors(takeovers, job);
+    add_executors(takeovers, job);
     for (size_t i = 0; i < job->takeover.peer_count; i++)
         if (is_awaited(takeovers, &job->takeover.peers[i]))
             return;
-    if (job->takeover.round < TAKEOVER_ROUND_MAX && has_news(takeovers, job))
+    if (job->takeover.round < TAKEOVER_ROUND_MAX && has_new_open(takeovers, job))
         next_round(takeovers, job);
     else
         complete(takeovers, job);
@@ -260,41 +265,41 @@ void takeover_drop(struct takeovers *takeovers, struct job *job)
 {
     coalesce_write_job(takeovers->runs, job->name);
     tenure_end(&job->tenure);
-    known_clear_running(&job->known);
+    known_clear_running(&job->attempts);
     job->takeover.round = job->takeover.repeat_reason = 0;
-    forget_asked(job);
-    jobs_clear_pending(takeovers->jobs, job); // every attempt that does not run is given up for ever
+    clear_peers(job);
+    jobs_clear_pending(takeovers->jobs, job); // attempts that have not started are abandoned for good
     schedule_job(takeovers->schedule, job);
 }
 
 void takeover_cancel_repeat(struct job *job)
 {
-    job->takeover.repeat_reason = TAKEOVER_ANEW_NOT;
+    job->takeover.repeat_reason = TAKEOVER_REPEAT_NONE;
 }
 
 void takeover_drop_all(struct takeovers *takeovers)
 {
     for (size_t i = 0; i < takeovers->jobs->count; i++)
         if (takeovers->jobs->items[i]->tenure.role != TENURE_NOT_MINE ||
-            takeovers->jobs->items[i]->tenure.is_told)
+            takeovers->jobs->items[i]->tenure.is_executor)
             takeover_drop(takeovers, takeovers->jobs->items[i]);
 }
 
-void takeover_again(struct takeovers *takeovers)
+void takeover_repeat_all(struct takeovers *takeovers)
 {
     for (size_t i = 0; i < takeovers->jobs->count; i++) {
         struct job *job = takeovers->jobs->items[i];
-        bool is_each = job->row && job->spec.is_per_node;
-        if (job->tenure.role == TENURE_NOT_MINE || is_each)
+        bool is_per_node = job->row && job->spec.is_per_node;
+        if (job->tenure.role == TENURE_NOT_MINE || is_per_node)
             continue;
         bool was_owner = job->tenure.role == TENURE_OWNER || job->takeover.repeat_reason;
         takeover_drop(takeovers, job);
-        job->takeover.repeat_reason = was_owner ? TAKEOVER_ANEW_RETURN : TAKEOVER_ANEW_NOT;
-        owner_job(takeovers->jobs, job);
+        job->takeover.repeat_reason = was_owner ? TAKEOVER_REPEAT_RETURN : TAKEOVER_REPEAT_NONE;
+        owner_enqueue(takeovers->jobs, job);
     }
 }
 
-// Of the job in this place of the line; it may have been deleted. `to` NULL: anybody who is to be asked.
+// Returns the job's unsent request to `to` (to any node if NULL), or NULL. `job` is NULL if it was deleted.
 static struct job_takeover_peer *find_unsent(struct takeovers *takeovers, const struct job *job,
                                              const struct node_id *to)
 {
@@ -307,93 +312,94 @@ static struct job_takeover_peer *find_unsent(struct takeovers *takeovers, const 
 }
 
 static void send_takes(struct takeovers *takeovers, const struct node_id *to,
-                       const struct message_take_job *items, size_t count)
+                       const struct message_takeover_job *items, size_t count)
 {
     for (size_t at = 0; at < count;) {
         CLEANUP(buffer_deinit) struct buffer body = {0};
-        size_t written = message_take_encode(items + at, count - at, &body);
-        assert(written > 0); // or it would go on for ever
+        size_t written = message_takeover_encode(items + at, count - at, &body);
+        assert(written > 0); // otherwise the loop would never end
         at += written;
-        links_send(takeovers->net, to, MESSAGE_TAKE, buffer_view(&body));
+        links_send(takeovers->net, to, MESSAGE_TAKEOVER, buffer_view(&body));
     }
 }
 
-// Who knows of much lower epochs only is led to this one in steps.
+// Returns the epoch number to request. A peer that knows only much lower epochs is raised in steps.
 static uint64_t number_for(const struct job *job, const struct job_takeover_peer *asked)
 {
     return asked->step ? asked->step : job->tenure.epoch.number;
 }
 
-// About how many more jobs it may be asked. What it has long been silent about it will not answer.
-static size_t room_at(const struct takeovers *takeovers, const struct node_id *id)
+// Returns how many more jobs may be requested from this peer. Requests unanswered for too long no longer
+// count.
+static size_t window_for(const struct takeovers *takeovers, const struct node_id *id)
 {
     const struct link *link = links_find_node(takeovers->net, id);
-    bool is_busy = link && takeovers->self->now_ms < link->taken_ms + TAKEOVER_AGAIN_MS;
-    return TAKEOVER_UNANSWERED_MAX - (is_busy ? link->take_count : 0);
+    bool is_busy = link && takeovers->self->now_ms < link->takeover_ms + TAKEOVER_RESEND_MS;
+    return TAKEOVER_UNANSWERED_MAX - (is_busy ? link->takeover_count : 0);
 }
 
-// Asks one node about the jobs in the line about which it has not been asked yet. `from` is the first of
-// them.
-static void ask_node(struct takeovers *takeovers, size_t from, const struct node_id *to)
+// Sends one peer all of its unsent requests, starting at queue index `from`.
+static void send_to_peer(struct takeovers *takeovers, size_t from, const struct node_id *to)
 {
-    AUTO_FREE struct message_take_job *items = NULL;
-    size_t count = 0, capacity = 0, room = room_at(takeovers, to);
-    for (size_t i = from; i < takeovers->unsent_count && count < room; i++) {
+    AUTO_FREE struct message_takeover_job *items = NULL;
+    size_t count = 0, capacity = 0, window = window_for(takeovers, to);
+    for (size_t i = from; i < takeovers->unsent_count && count < window; i++) {
         const struct job *job = takeovers->jobs->by_index[takeovers->unsent[i]];
         struct job_takeover_peer *asked = find_unsent(takeovers, job, to);
         if (!asked)
             continue;
         asked->sent = true;
-        *APPEND(items, count, capacity) = describe(takeovers, job, number_for(job, asked));
+        *APPEND(items, count, capacity) = build_request(takeovers, job, number_for(job, asked));
     }
     assert(count > 0);
     send_takes(takeovers, to, items, count);
     struct link *link = links_find_node(takeovers->net, to);
     if (!link)
         return;
-    if (room == TAKEOVER_UNANSWERED_MAX)
-        link->taken_ms = takeovers->self->now_ms;
-    link->take_count = TAKEOVER_UNANSWERED_MAX - room + count;
+    if (window == TAKEOVER_UNANSWERED_MAX)
+        link->takeover_ms = takeovers->self->now_ms;
+    link->takeover_count = TAKEOVER_UNANSWERED_MAX - window + count;
 }
 
-// False: somebody is still to be asked about the job in this place of the line.
-static bool ask_all(struct takeovers *takeovers, size_t at, const struct job *job)
+// Sends the requests for the job at queue index `at`. Returns false if some must still wait.
+static bool send_for_job(struct takeovers *takeovers, size_t at, const struct job *job)
 {
     for (size_t i = 0; job && i < job->takeover.peer_count; i++)
         if (find_unsent(takeovers, job, &job->takeover.peers[i].id) &&
-            room_at(takeovers, &job->takeover.peers[i].id))
-            ask_node(takeovers, at, &job->takeover.peers[i].id);
+            window_for(takeovers, &job->takeover.peers[i].id))
+            send_to_peer(takeovers, at, &job->takeover.peers[i].id);
     return !find_unsent(takeovers, job, NULL);
 }
 
-static void look_at_waiting(struct takeovers *takeovers)
+static void check_deferred(struct takeovers *takeovers)
 {
     bool all = takeovers->waiting_count <= TAKEOVER_WAITING_FEW &&
-               takeovers->looked_members != gossip_members(takeovers->fleet->gossip)->change_count;
-    if (takeovers->has_come || all)
+               takeovers->checked_changes != gossip_members(takeovers->fleet->gossip)->change_count;
+    if (takeovers->has_arrivals || all)
         takeover_answer_waiting(takeovers, all);
 }
 
-// For more jobs to ask about; and while thousands of new ones go round, for the others to have them.
+// Returns true if sending should wait, either to batch more jobs or to let a flood of new definitions reach
+// the peers.
 static bool may_wait(const struct takeovers *takeovers)
 {
     if (takeovers->resume_ms)
         return takeovers->self->now_ms < takeovers->resume_ms;
     if (gossip_is_flooded(takeovers->fleet->gossip) && !takeovers->is_urgent)
-        return takeovers->self->now_ms < takeovers->flush_ms + TAKEOVER_AGAIN_MS;
+        return takeovers->self->now_ms < takeovers->flush_ms + TAKEOVER_RESEND_MS;
     return owner_has_work(takeovers->jobs) && takeovers->self->now_ms < takeovers->flush_ms;
 }
 
 void takeover_flush(struct takeovers *takeovers)
 {
     if (takeovers->waiting_count)
-        look_at_waiting(takeovers);
+        check_deferred(takeovers);
     if (!takeovers->unsent_count || may_wait(takeovers))
         return;
     size_t kept = 0;
     for (size_t i = 0; i < takeovers->unsent_count; i++) {
         struct job *job = takeovers->jobs->by_index[takeovers->unsent[i]];
-        if (!ask_all(takeovers, i, job))
+        if (!send_for_job(takeovers, i, job))
             takeovers->unsent[kept++] = takeovers->unsent[i];
         else if (job)
             job->takeover.has_unsent = false;
@@ -403,66 +409,69 @@ void takeover_flush(struct takeovers *takeovers)
     takeovers->is_urgent = false;
 }
 
-static void ask_again(struct takeovers *takeovers, struct job *job, struct job_takeover_peer *asked)
+static void resend(struct takeovers *takeovers, struct job *job, struct job_takeover_peer *asked)
 {
     if (asked->sent && asked->tries < TAKEOVER_SILENT_TRIES)
         asked->tries++;
     asked->sent = false;
     note_unsent(takeovers, job);
-    if (asked->tries >= LINKS_DETOUR_TRIES) // the wire may be missing
+    if (asked->tries >= LINKS_DETOUR_TRIES) // the direct route may be down
         links_try_detour(takeovers->net, &asked->id);
 }
 
-void takeover_anew(struct takeovers *takeovers, struct job *job)
+void takeover_repeat(struct takeovers *takeovers, struct job *job)
 {
     takeover_drop(takeovers, job);
-    job->takeover.repeat_reason = TAKEOVER_ANEW_NEWS;
+    job->takeover.repeat_reason = TAKEOVER_REPEAT_RECORDS;
     takeover_start(takeovers, job);
 }
 
-static void look(struct takeovers *takeovers, struct job *job)
+static void recheck_job(struct takeovers *takeovers, struct job *job)
 {
-    if (job->tenure.role == TENURE_OWNER && job->row && !job->spec.is_per_node && has_news(takeovers, job))
-        takeover_anew(takeovers, job);
+    if (job->tenure.role == TENURE_OWNER && job->row && !job->spec.is_per_node &&
+        has_new_open(takeovers, job))
+        takeover_repeat(takeovers, job);
     else
-        owner_job(takeovers->jobs, job);
+        owner_enqueue(takeovers->jobs, job);
 }
 
 void takeover_tick(struct takeovers *takeovers)
 {
-    takeover_answer_waiting(takeovers, true); // some have waited long enough
+    takeover_answer_waiting(takeovers, true); // deferred requests may have expired
 }
 
-void takeover_keep_job(struct takeovers *takeovers, struct job *job)
+void takeover_tick_job(struct takeovers *takeovers, struct job *job)
 {
     for (size_t k = 0; job->tenure.role == TENURE_TAKING && k < job->takeover.peer_count; k++)
         if (is_awaited(takeovers, &job->takeover.peers[k]))
-            ask_again(takeovers, job, &job->takeover.peers[k]);
+            resend(takeovers, job, &job->takeover.peers[k]);
     takeover_check(takeovers, job);
     if (job->takeover.retry_ms && takeovers->self->now_ms >= job->takeover.retry_ms) {
         job->takeover.retry_ms = 0;
-        owner_job(takeovers->jobs, job);
+        owner_enqueue(takeovers->jobs, job);
     }
     if (job->ranking.recheck_ms && takeovers->self->now_ms >= job->ranking.recheck_ms) {
         owner_cancel_recheck(job);
-        look(takeovers, job);
+        recheck_job(takeovers, job);
     }
 }
 
-// --- being answered ---
+// --- handling replies ---
 
-static void refused(struct takeovers *takeovers, struct job *job, const struct message_taken_job *taken)
+static void handle_refusal(struct takeovers *takeovers, struct job *job,
+                           const struct message_promise_job *taken)
 {
     assert(job->tenure.role == TENURE_TAKING);
     struct ledger_epoch higher = {.number = taken->epoch_number, .node = taken->epoch_node};
-    if (higher.number - job->tenure.epoch.number > TAKEOVER_LEAP_MAX) // the rest is told next time
+    // Limit the jump; the next refusal raises it further
+    if (higher.number - job->tenure.epoch.number > TAKEOVER_LEAP_MAX)
         higher = (struct ledger_epoch){.number = job->tenure.epoch.number + TAKEOVER_LEAP_MAX};
-    tenure_hear(&job->tenure, &higher);
+    tenure_observe(&job->tenure, &higher);
     takeover_drop(takeovers, job);
     job->takeover.retry_ms = takeovers->self->now_ms + 1000 + random_below(&takeovers->self->random, 1000);
 }
 
-static void merge(struct takeovers *takeovers, struct job *job, const struct message_taken_job *taken)
+static void merge_reply(struct takeovers *takeovers, struct job *job, const struct message_promise_job *taken)
 {
     assert(job->tenure.role == TENURE_TAKING);
     for (size_t i = 0; i < taken->cursor_count; i++) {
@@ -473,60 +482,61 @@ static void merge(struct takeovers *takeovers, struct job *job, const struct mes
                          MIN_OF(cursor->decided_ms, takeovers->self->wall_ms));
     }
     for (size_t i = 0; i < taken->running_count; i++)
-        known_mark_running(&job->known, &taken->running[i], &job->tenure.epoch);
+        known_mark_running(&job->attempts, &taken->running[i], &job->tenure.epoch);
     note_previous(takeovers, job, &taken->previous_owner);
-    // Executors may have filled the list.
-    ask_up_to(takeovers, job, &taken->previous_owner, JOBS_ASKED_MAX + count_executors_asked(job));
+    // The limit is raised because executors may have filled the peer list.
+    add_peer_up_to(takeovers, job, &taken->previous_owner, JOBS_ASKED_MAX + count_executors(job));
 }
 
-// It promised up to this number. False: there is nothing more to ask.
-static bool step(struct takeovers *takeovers, struct job *job, struct job_takeover_peer *asked,
-                 uint64_t known)
+// Requests the next epoch step from a peer that has promised only up to `promised`. Returns false if no step
+// is needed.
+static bool raise_epoch(struct takeovers *takeovers, struct job *job, struct job_takeover_peer *asked,
+                        uint64_t promised)
 {
-    uint64_t number = job->tenure.epoch.number - known > TAKEOVER_LEAP_MAX ? known + TAKEOVER_LEAP_MAX
-                                                                           : job->tenure.epoch.number;
+    uint64_t number = job->tenure.epoch.number - promised > TAKEOVER_LEAP_MAX ? promised + TAKEOVER_LEAP_MAX
+                                                                              : job->tenure.epoch.number;
     bool is_higher = number > asked->step;
-    if (known >= job->tenure.epoch.number)
+    if (promised >= job->tenure.epoch.number)
         return false;
-    assert(number > known && number <= job->tenure.epoch.number);
+    assert(number > promised && number <= job->tenure.epoch.number);
     asked->step = number;
-    asked->sent &= !is_higher; // who stays where it was is asked again in a while
+    asked->sent &= !is_higher; // a peer that made no progress is asked again later
     note_unsent(takeovers, job);
     return true;
 }
 
-static void answered(struct takeovers *takeovers, const struct node_id *from,
-                     const struct message_taken_job *taken)
+static void handle_reply(struct takeovers *takeovers, const struct node_id *from,
+                         const struct message_promise_job *taken)
 {
     struct job *job = jobs_find(takeovers->jobs, taken->job);
-    struct job_takeover_peer *asked = job && job->tenure.role == TENURE_TAKING ? find_asked(job, from) : NULL;
+    struct job_takeover_peer *asked = job && job->tenure.role == TENURE_TAKING ? find_peer(job, from) : NULL;
     if (!asked || job->life != taken->life || number_for(job, asked) != taken->asked_number)
         return;
     bool is_promised =
         taken->epoch_number == taken->asked_number && node_id_equal(&taken->epoch_node, &takeovers->self->id);
     if (!is_promised && taken->epoch_number >= taken->asked_number) {
-        refused(takeovers, job, taken);
+        handle_refusal(takeovers, job, taken);
         return;
     }
-    if (step(takeovers, job, asked, taken->epoch_number))
+    if (raise_epoch(takeovers, job, asked, taken->epoch_number))
         return;
     asked->answered = true;
-    merge(takeovers, job, taken);
+    merge_reply(takeovers, job, taken);
     takeover_check(takeovers, job);
 }
 
-bool takeover_answered(struct takeovers *takeovers, const struct node_id *from, struct bytes body)
+bool takeover_on_reply(struct takeovers *takeovers, const struct node_id *from, struct bytes body)
 {
     CLEANUP(arena_deinit) struct arena arena = {0};
-    struct message_taken taken;
-    bool is_well_formed = message_taken_decode(body, &arena, &taken) == 0;
+    struct message_promise taken;
+    bool is_well_formed = message_promise_decode(body, &arena, &taken) == 0;
     for (size_t i = 0; is_well_formed && i < taken.count; i++)
-        answered(takeovers, from, &taken.jobs[i]);
+        handle_reply(takeovers, from, &taken.jobs[i]);
     struct link *link = links_find_node(takeovers->net, from);
     if (is_well_formed && link) {
-        link->take_count = TAKEOVER_UNANSWERED_MAX - room_at(takeovers, from);
-        link->take_count -= MIN_OF(link->take_count, taken.count);
-        link->taken_ms = takeovers->self->now_ms;
+        link->takeover_count = TAKEOVER_UNANSWERED_MAX - window_for(takeovers, from);
+        link->takeover_count -= MIN_OF(link->takeover_count, taken.count);
+        link->takeover_ms = takeovers->self->now_ms;
     }
     return is_well_formed;
 }

@@ -11,7 +11,7 @@
 #include <stdio.h>
 #include <string.h>
 
-// --- on disk ---
+// --- persistence ---
 
 static void write_meta(struct takeovers *takeovers, const char *name, struct bytes value)
 {
@@ -40,8 +40,9 @@ static int compare(const void *element, const void *name)
     return strcmp(((const struct takeover_promise *)element)->job, name);
 }
 
-// A full disk may have kept the promise and not the definition, which comes back from the others.
-static void keep(struct takeovers *takeovers, const char *name, const struct takeover_promise *shape)
+// Remembers a promise whose job is not loaded. A full disk may have stored the promise but not the
+// definition, which peers will resend.
+static void hold_promise(struct takeovers *takeovers, const char *name, const struct takeover_promise *shape)
 {
     size_t at;
     if (sorted_find(SORTED(takeovers->promises, takeovers->promise_count, compare), name, &at))
@@ -52,12 +53,12 @@ static void keep(struct takeovers *takeovers, const char *name, const struct tak
     snprintf(promise->job, sizeof promise->job, "%s", name);
 }
 
-// Thousands of jobs may come together, and hundreds of questions wait: most are about others.
-static void note_come(struct takeovers *takeovers, const char *name)
+// Marks the deferred requests for a newly arrived job, so that only those are rechecked.
+static void mark_arrived(struct takeovers *takeovers, const char *name)
 {
     for (size_t i = 0; i < takeovers->waiting_count; i++)
         if (strcmp(takeovers->waiting[i].asked.job, name) == 0)
-            takeovers->has_come = takeovers->waiting[i].has_come = true;
+            takeovers->has_arrivals = takeovers->waiting[i].has_job = true;
 }
 
 void takeover_remember(struct takeovers *takeovers, struct job *job)
@@ -65,7 +66,7 @@ void takeover_remember(struct takeovers *takeovers, struct job *job)
     size_t at;
     tenure_begin(&job->tenure, &(struct ledger_epoch){0});
     job->takeover.was_owned_elsewhere = false;
-    note_come(takeovers, job->name);
+    mark_arrived(takeovers, job->name);
     if (!sorted_find(SORTED(takeovers->promises, takeovers->promise_count, compare), job->name, &at))
         return;
     if (takeovers->promises[at].life == job->life)
@@ -89,32 +90,33 @@ void takeover_load(struct takeovers *takeovers, const char *key, struct bytes va
     if (row && row->life > promise.life)
         write_meta(takeovers, name, (struct bytes){0});
     else if (!job || job->life != promise.life)
-        keep(takeovers, name, &promise);
+        hold_promise(takeovers, name, &promise);
     else
-        tenure_hear(&job->tenure, &promise.epoch);
+        tenure_observe(&job->tenure, &promise.epoch);
 }
 
-// --- whose turn it is ---
+// --- deciding whether a candidate may take over ---
 
-static bool is_there(const struct takeovers *takeovers, const struct node_id *owner)
+static bool is_alive(const struct takeovers *takeovers, const struct node_id *owner)
 {
     return !node_id_is_zero(owner) &&
            (node_id_equal(owner, &takeovers->self->id) || !fleet_is_gone(takeovers->fleet, owner));
 }
 
-static bool is_named_first(struct takeovers *takeovers, const struct job *job, const struct node_id *node)
+static bool ranks_first(struct takeovers *takeovers, const struct job *job, const struct node_id *node)
 {
     struct owner_rank rank;
     owner_rank(takeovers->jobs, job, NULL, 0, &rank);
     return rank.count && node_id_equal(&rank.nodes[0], node);
 }
 
-static bool is_over(const struct takeovers *takeovers, const struct job_early_takeover *early)
+static bool has_expired(const struct takeovers *takeovers, const struct job_early_takeover *early)
 {
     return takeovers->self->now_ms - early->since_ms >= TAKEOVER_EARLY_AGAIN_MS;
 }
 
-// Where this node is noted, or may be; NULL: too many others are.
+// Finds or allocates the record of the candidate's out-of-turn takeovers. Returns NULL if all slots are in
+// use.
 static struct job_early_takeover *find_early(const struct takeovers *takeovers, struct job *job,
                                              const struct node_id *taker)
 {
@@ -123,9 +125,9 @@ static struct job_early_takeover *find_early(const struct takeovers *takeovers, 
         job->takeover.early = base_alloc(JOBS_EARLY_MAX, sizeof *job->takeover.early);
     for (size_t i = 0; i < JOBS_EARLY_MAX; i++) {
         struct job_early_takeover *early = &job->takeover.early[i];
-        if (early->count && !is_over(takeovers, early) && node_id_equal(&early->id, taker))
+        if (early->count && !has_expired(takeovers, early) && node_id_equal(&early->id, taker))
             return early;
-        if (!early->count || is_over(takeovers, early))
+        if (!early->count || has_expired(takeovers, early))
             found = early;
     }
     if (found)
@@ -137,11 +139,11 @@ bool takeover_is_turn(struct takeovers *takeovers, struct job *job, const struct
 {
     const struct node_id *owner = &job->tenure.promised.node;
     enum fleet_state state = fleet_state_of(takeovers->fleet, taker);
-    if (state == FLEET_SUSPECT || state == FLEET_DEAD) // its word that it lives is on its way, or its death
+    if (state == FLEET_SUSPECT || state == FLEET_DEAD) // wait until it refutes the suspicion or stays dead
         return false;
-    if (!is_there(takeovers, owner) || node_id_equal(owner, taker) || is_named_first(takeovers, job, taker))
+    if (!is_alive(takeovers, owner) || node_id_equal(owner, taker) || ranks_first(takeovers, job, taker))
         return true;
-    if (!fleet_may_own(takeovers->fleet, taker)) // it has not said that it is there, and takes work
+    if (!fleet_may_own(takeovers->fleet, taker)) // the candidate has not announced that it accepts work
         return false;
     struct job_early_takeover *early = find_early(takeovers, job, taker);
     if (!early || takeovers->self->now_ms - early->since_ms >= TAKEOVER_EARLY_MS ||
@@ -151,19 +153,20 @@ bool takeover_is_turn(struct takeovers *takeovers, struct job *job, const struct
     return true;
 }
 
-void takeover_heard(struct takeovers *takeovers, struct job *job, const struct ledger_epoch *epoch)
+void takeover_note_epoch(struct takeovers *takeovers, struct job *job, const struct ledger_epoch *epoch)
 {
     const struct node_id *owner = &job->tenure.promised.node;
-    bool is_its_own = node_id_is_zero(owner) || node_id_equal(owner, &epoch->node);
+    bool is_same_owner = node_id_is_zero(owner) || node_id_equal(owner, &epoch->node);
     if (ledger_epoch_compare(epoch, &job->tenure.promised) <= 0 ||
-        epoch->number - job->tenure.promised.number > TAKEOVER_HEARD_MAX || job->tenure.role == TENURE_OWNER)
+        epoch->number - job->tenure.promised.number > TAKEOVER_CLAIM_LEAP_MAX ||
+        job->tenure.role == TENURE_OWNER)
         return;
-    if (is_its_own || (takeovers->self->is_ready &&
-                       (!is_there(takeovers, owner) || is_named_first(takeovers, job, &epoch->node))))
-        tenure_hear(&job->tenure, epoch);
+    if (is_same_owner || (takeovers->self->is_ready &&
+                          (!is_alive(takeovers, owner) || ranks_first(takeovers, job, &epoch->node))))
+        tenure_observe(&job->tenure, epoch);
 }
 
-// The number stays, so that what was promised before it is not promised again.
+// The epoch number is kept, so that lower epochs are never promised again.
 void takeover_recheck(struct takeovers *takeovers)
 {
     for (size_t i = 0; i < takeovers->jobs->count; i++) {

@@ -28,13 +28,13 @@ const char *discipline_parse(const char *text, struct discipline_choice *ret_cho
     const struct discipline *discipline = find(text, colon ? (size_t)(colon - text) : strlen(text));
     struct trigger_error error;
     if (!discipline)
-        return "no such discipline; there are fifo, priority, sjf, srtf, round-robin and weighted";
+        return "unknown discipline; use fifo, priority, sjf, srtf, round-robin or weighted";
     uint64_t span_ms = discipline->span_ms;
     if (colon && !span_ms)
-        return "only round-robin (its slice) and priority (its step of ageing) take a duration";
+        return "only round-robin (time slice) and priority (ageing step) take a duration";
     if (colon && (!duration_parse(colon + 1, &span_ms, &error) || span_ms < DISCIPLINE_SPAN_MS_MIN ||
                   span_ms > DISCIPLINE_SPAN_MS_MAX))
-        return "a duration from 10ms to 1h belongs behind the colon, like 500ms";
+        return "expected a duration from 10ms to 1h after the colon, like 500ms";
     *ret_choice = (struct discipline_choice){discipline, span_ms};
     return NULL;
 }

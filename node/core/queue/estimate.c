@@ -2,7 +2,7 @@
 
 #include <stdlib.h>
 
-void estimate_learn(struct estimate *estimate, uint64_t took_ms, int64_t ended_ms)
+void estimate_add(struct estimate *estimate, uint64_t took_ms, int64_t ended_ms)
 {
     int64_t sample_ms = (int64_t)MIN_OF(took_ms, (uint64_t)UINT32_MAX), mean_ms = estimate->mean_ms;
     if (ended_ms <= estimate->ended_ms)

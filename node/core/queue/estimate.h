@@ -1,18 +1,19 @@
-// estimate.h - how long the runs of a job take, learnt from those that ended well.
+// estimate.h - estimates a job's run time from its successful runs.
 //
-// An exponentially weighted mean, and the same of the distances from it, as TCP has them for round trips
-// (Jacobson 1988). The newest run counts a quarter.
+// Keeps exponentially weighted moving averages (EWMA) of the duration and its deviation, as TCP does for
+// round-trip times (Jacobson 1988). The newest run has weight 1/4.
 #ifndef NODE_CORE_QUEUE_ESTIMATE_H
 #define NODE_CORE_QUEUE_ESTIMATE_H
 
 #include "proto/base.h"
 
-struct estimate {     // zeroed: nothing is known
-    int64_t ended_ms; // wall: of the newest run in it
+struct estimate {     // a zeroed struct has no samples
+    int64_t ended_ms; // wall time at which the newest sampled run ended
     uint32_t mean_ms, spread_ms;
 };
 
-// A result is heard more than once, and old ones come late: only one that ended after all before it counts.
-void estimate_learn(struct estimate *estimate, uint64_t took_ms, int64_t ended_ms);
+// Adds a sample. Results can arrive twice or late, so a run that did not end after the previous sample is
+// ignored.
+void estimate_add(struct estimate *estimate, uint64_t took_ms, int64_t ended_ms);
 
 #endif

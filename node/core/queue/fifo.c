@@ -1,10 +1,10 @@
 // fifo.c - first come, first served.
 #include "node/core/queue/discipline.h"
 
-static int64_t rank(const struct queue_entry *entry, const struct discipline_moment *moment)
+static int64_t rank(const struct queue_entry *entry, const struct discipline_context *context)
 {
-    (void)moment;
-    return entry->wish.came_ms;
+    (void)context;
+    return entry->params.due_ms;
 }
 
 const struct discipline fifo_discipline = {.name = "fifo", .rank = rank};

@@ -1,8 +1,8 @@
-// forecast.h - when the runs in a queue will start and end, if nothing more comes.
+// forecast.h - predicts when queued runs will start and end, assuming that no more arrive.
 //
-// A copy of the queue is played forward, each run taking its length: the prediction is made by the very code
-// that it predicts. It looks at the first FORECAST_COUNT_MAX in line, fewer where there are hundreds of
-// different demands. Where round robin would go on for long it takes longer and longer slices, and guesses.
+// It simulates a copy of the queue with the real scheduling code and each run's expected duration. Only the
+// first FORECAST_COUNT_MAX waiting entries are simulated, or fewer if there are many different demands. Long
+// round-robin simulations use growing slices and are marked as guesses.
 #ifndef NODE_CORE_QUEUE_FORECAST_H
 #define NODE_CORE_QUEUE_FORECAST_H
 
@@ -11,15 +11,15 @@
 enum { FORECAST_COUNT_MAX = 1024 };
 
 struct forecast_item {
-    struct queue_entry *entry;        // of the queue
-    const struct queue_entry *behind; // whose end or freezing gives it its next turn; NULL: nobody's
-    uint64_t start_ms;                // monotonic; 0: it has started, or there is no telling
-    uint64_t end_ms;                  // 0: there is no telling
-    bool is_guess;                    // it rests on a length that nobody knows
+    struct queue_entry *entry;        // the entry in the real queue
+    const struct queue_entry *behind; // entry whose end or preemption lets this one run next, or NULL
+    uint64_t start_ms;                // predicted monotonic start, or 0 if already started or unknown
+    uint64_t end_ms;                  // predicted monotonic end, or 0 if unknown
+    bool is_guess;                    // the prediction depends on an unknown duration
 };
 
 struct forecast {
-    struct forecast_item *items; // owned: those that run, then the others as they stand in line
+    struct forecast_item *items; // owned; running entries first, then the others in queue order
     size_t count;
 };
 

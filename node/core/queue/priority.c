@@ -1,22 +1,22 @@
-// priority.c - the highest priority first, with ageing so that nothing starves.
+// priority.c - priority scheduling, with ageing to prevent starvation.
 //
-// All age alike, by a point a step, so two entries never change places: a point more is the same as having
-// come a step earlier. Nothing is passed by what comes a hundred steps after it.
+// All entries gain one point per step, so their order never changes: one extra point equals arriving one step
+// earlier. No entry is overtaken by one that arrives 100 steps later.
 #include "node/core/queue/discipline.h"
 
 enum { AGEING_MS = 30000 };
 
-static int64_t rank(const struct queue_entry *entry, const struct discipline_moment *moment)
+static int64_t rank(const struct queue_entry *entry, const struct discipline_context *context)
 {
-    return entry->wish.came_ms - (int64_t)(entry->wish.priority * moment->span_ms);
+    return entry->params.due_ms - (int64_t)(entry->params.priority * context->span_ms);
 }
 
-// Age alone is no reason to freeze what is as important.
+// Preempts only for a strictly higher priority; age alone is not enough.
 static uint64_t yield_ms(const struct queue_entry *running, const struct queue_entry *waiting,
-                         const struct discipline_moment *moment)
+                         const struct discipline_context *context)
 {
-    bool is_above = waiting->wish.priority > running->wish.priority;
-    return is_above && waiting->key.rank < rank(running, moment) ? 0 : UINT64_MAX;
+    bool is_above = waiting->params.priority > running->params.priority;
+    return is_above && waiting->key.rank < rank(running, context) ? 0 : UINT64_MAX;
 }
 
 const struct discipline priority_discipline = {

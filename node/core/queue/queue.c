@@ -8,10 +8,10 @@
 
 // --- amounts ---
 
-struct kinds { // from, and up to before
+struct kinds { // the resource kinds in [first, end)
     int first, end;
 };
-static const struct kinds SHARED = {QUEUE_SLOTS, QUEUE_PROCESSES}; // taken only while a run runs
+static const struct kinds SHARED = {QUEUE_SLOTS, QUEUE_PROCESSES}; // resources that a frozen run releases
 static const struct kinds HELD = {QUEUE_PROCESSES, QUEUE_KIND_COUNT};
 
 static bool fits(const struct queue_amounts *free, const struct queue_entry *entry, struct kinds kinds)
@@ -23,7 +23,8 @@ static bool fits(const struct queue_amounts *free, const struct queue_entry *ent
     return true;
 }
 
-static void take(struct queue_amounts *free, const struct queue_entry *entry, struct kinds kinds, int times)
+static void reserve(struct queue_amounts *free, const struct queue_entry *entry, struct kinds kinds,
+                    int times)
 {
     for (int i = kinds.first, end = MIN_OF(kinds.end, entry->lane->kind_end); i < end; i++)
         free->of[i] -= times * entry->lane->demand.of[i];
@@ -84,9 +85,9 @@ static void leave_lane(struct queue *queue, struct queue_lane *lane)
     free(lane);
 }
 
-enum among { ALL, HEADS, FROZEN_HEADS }; // a head is the first of its tree
+enum among { ALL, HEADS, FROZEN_HEADS }; // a head is the first entry of a lane's tree
 
-// The first in line after `last`.
+// Returns the next entry after `last` in queue order, considering only the entries selected by `among`.
 static struct queue_entry *find_after(const struct queue *queue, const struct queue_entry *last,
                                       enum among among)
 {
@@ -109,13 +110,13 @@ const struct queue_entry *queue_find_after(const struct queue *queue, const stru
     return find_after(queue, last, ALL);
 }
 
-// --- states: an entry is put where its state says and takes what that needs, or the reverse ---
+// --- state changes: linking entries and accounting for their resources ---
 
-static void put_in(struct queue *queue, struct queue_entry *entry)
+static void link_entry(struct queue *queue, struct queue_entry *entry)
 {
-    queue->look_ms = 0;
-    if (entry->is_shut_out) {
-        tree_add(&queue->shut_out, &entry->by_key, &entry->key);
+    queue->next_move_ms = 0;
+    if (entry->is_gated) {
+        tree_add(&queue->gated, &entry->by_key, &entry->key);
         return;
     }
     if (entry->state == QUEUE_WAITING) {
@@ -123,26 +124,26 @@ static void put_in(struct queue *queue, struct queue_entry *entry)
         queue->waiting_count++;
         return;
     }
-    take(&queue->free, entry, HELD, 1);
+    reserve(&queue->free, entry, HELD, 1);
     if (entry->state == QUEUE_FROZEN) {
         tree_add(&entry->lane->frozen, &entry->by_key, &entry->key);
         queue->frozen_count++;
         return;
     }
-    take(&queue->free, entry, SHARED, 1);
+    reserve(&queue->free, entry, SHARED, 1);
     *APPEND(queue->running, queue->running_count, queue->running_capacity) = entry;
 }
 
-static void take_out(struct queue *queue, struct queue_entry *entry)
+static void unlink_entry(struct queue *queue, struct queue_entry *entry)
 {
     size_t at = 0;
-    queue->look_ms = 0;
-    if (entry->is_shut_out) {
-        (void)tree_remove(&queue->shut_out, &entry->key);
+    queue->next_move_ms = 0;
+    if (entry->is_gated) {
+        (void)tree_remove(&queue->gated, &entry->key);
         return;
     }
     if (entry->state != QUEUE_WAITING)
-        take(&queue->free, entry, HELD, -1);
+        reserve(&queue->free, entry, HELD, -1);
     if (entry->state != QUEUE_RUNNING) {
         bool waits = entry->state == QUEUE_WAITING;
         const void *removed = tree_remove(waits ? &entry->lane->waiting : &entry->lane->frozen, &entry->key);
@@ -150,29 +151,29 @@ static void take_out(struct queue *queue, struct queue_entry *entry)
         --*(waits ? &queue->waiting_count : &queue->frozen_count);
         return;
     }
-    take(&queue->free, entry, SHARED, -1);
+    reserve(&queue->free, entry, SHARED, -1);
     while (queue->running[at] != entry)
         at++;
     SORTED_REMOVE(queue->running, queue->running_count, at);
 }
 
-static struct discipline_moment moment_of(const struct queue *queue, const struct queue_entry *entry,
-                                          uint64_t now_ms)
+static struct discipline_context context_of(const struct queue *queue, const struct queue_entry *entry,
+                                            uint64_t now_ms)
 {
-    return (struct discipline_moment){now_ms, queue->choice.span_ms, queue->ticket, entry->lane->share};
+    return (struct discipline_context){now_ms, queue->choice.span_ms, queue->ticket, entry->lane->share};
 }
 
 static int64_t rank_of(const struct queue *queue, const struct queue_entry *entry, uint64_t now_ms)
 {
-    const struct discipline_moment moment = moment_of(queue, entry, now_ms);
-    return entry->is_hurried ? INT64_MIN : queue->choice.discipline->rank(entry, &moment);
+    const struct discipline_context context = context_of(queue, entry, now_ms);
+    return entry->is_urgent ? INT64_MIN : queue->choice.discipline->rank(entry, &context);
 }
 
 static void move(struct queue *queue, struct queue_entry *entry, enum queue_state state, uint64_t now_ms)
 {
     assert(state == QUEUE_RUNNING ? entry->state != QUEUE_RUNNING
                                   : state == QUEUE_FROZEN && entry->state == QUEUE_RUNNING);
-    take_out(queue, entry);
+    unlink_entry(queue, entry);
     entry->waited_ms = queue_entry_spent_ms(entry, QUEUE_WAITING, now_ms);
     entry->ran_ms = queue_entry_spent_ms(entry, QUEUE_RUNNING, now_ms);
     entry->frozen_ms = queue_entry_spent_ms(entry, QUEUE_FROZEN, now_ms);
@@ -181,10 +182,10 @@ static void move(struct queue *queue, struct queue_entry *entry, enum queue_stat
     queue->ticket++;
     if (state == QUEUE_FROZEN)
         entry->key.rank = rank_of(queue, entry, now_ms);
-    put_in(queue, entry);
+    link_entry(queue, entry);
 }
 
-// --- what it is told ---
+// --- operations ---
 
 void queue_init(struct queue *queue, const struct resources *capacity)
 {
@@ -192,8 +193,8 @@ void queue_init(struct queue *queue, const struct resources *capacity)
     assert(capacity->count <= RESOURCES_COUNT_MAX);
     *queue = (struct queue){.choice = discipline_default(),
                             .names = {[QUEUE_SLOTS] = RESOURCES_SLOTS, [QUEUE_CPU] = RESOURCES_CPU},
-                            .look_ms = UINT64_MAX};
-    tree_init(&queue->shut_out, compare_entry);
+                            .next_move_ms = UINT64_MAX};
+    tree_init(&queue->gated, compare_entry);
     for (size_t i = 0; i < capacity->count; i++) {
         const char *name = capacity->items[i].name;
         if (strcmp(name, RESOURCES_SLOTS) != 0 && strcmp(name, RESOURCES_CPU) != 0)
@@ -216,11 +217,11 @@ void queue_deinit(struct queue *queue)
 {
     for (size_t i = 0; i < queue->running_count; i++)
         free(queue->running[i]);
-    for (void *entry; (entry = tree_take_any(&queue->shut_out));)
+    for (void *entry; (entry = tree_pop_any(&queue->gated));)
         free(entry);
     for (size_t i = 0; i < queue->lane_count; i++) {
-        for (void *entry; (entry = tree_take_any(&queue->lanes[i]->waiting)) ||
-                          (entry = tree_take_any(&queue->lanes[i]->frozen));)
+        for (void *entry; (entry = tree_pop_any(&queue->lanes[i]->waiting)) ||
+                          (entry = tree_pop_any(&queue->lanes[i]->frozen));)
             free(entry);
         free(queue->lanes[i]);
     }
@@ -236,23 +237,23 @@ static int compare_serials(const void *a, const void *b)
     return (left > right) - (left < right);
 }
 
-// All get in line anew, in the order in which they came.
+// Ranks all waiting and frozen entries again, in arrival order.
 void queue_set_discipline(struct queue *queue, const struct discipline_choice *choice, uint64_t now_ms)
 {
     size_t count = 0;
     struct queue_entry *entry,
         **entries = base_alloc(queue->waiting_count + queue->frozen_count + 1, sizeof *entries);
     queue->choice = *choice;
-    queue->look_ms = 0;
+    queue->next_move_ms = 0;
     for (size_t i = 0; i < queue->lane_count; i++)
         while ((entry = tree_find_first(&queue->lanes[i]->waiting)) ||
                (entry = tree_find_first(&queue->lanes[i]->frozen)))
-            take_out(queue, entries[count++] = entry);
+            unlink_entry(queue, entries[count++] = entry);
     qsort(entries, count, sizeof *entries, compare_serials);
     for (size_t i = 0; i < count; i++) {
         queue->ticket++;
         entries[i]->key.rank = rank_of(queue, entries[i], now_ms);
-        put_in(queue, entries[i]);
+        link_entry(queue, entries[i]);
     }
     free(entries);
 }
@@ -261,10 +262,10 @@ void queue_set_processes(struct queue *queue, uint32_t count)
 {
     queue->free.of[QUEUE_PROCESSES] += (int64_t)count - queue->capacity.of[QUEUE_PROCESSES];
     queue->capacity.of[QUEUE_PROCESSES] = count;
-    queue->look_ms = 0;
+    queue->next_move_ms = 0;
 }
 
-size_t queue_count_room(const struct queue *queue, const struct resources *demand)
+size_t queue_count_free(const struct queue *queue, const struct resources *demand)
 {
     const struct queue_amounts amounts = amounts_of(queue, demand);
     int64_t count = queue->waiting_count || queue->frozen_count ? 0 : queue->free.of[QUEUE_PROCESSES];
@@ -274,20 +275,20 @@ size_t queue_count_room(const struct queue *queue, const struct resources *deman
     return (size_t)MAX_OF(count, 0);
 }
 
-struct queue_entry *queue_add(struct queue *queue, const struct queue_wish *wish,
+struct queue_entry *queue_add(struct queue *queue, const struct queue_params *params,
                               const struct resources *demand, uint64_t now_ms)
 {
     const struct queue_amounts amounts = amounts_of(queue, demand);
     struct queue_entry *entry = base_alloc(1, sizeof *entry);
-    assert(wish->priority <= 100);
+    assert(params->priority <= 100);
     *entry = (struct queue_entry){.key.serial = ++queue->ticket,
                                   .lane = lane_of(queue, &amounts),
-                                  .wish = *wish,
+                                  .params = *params,
                                   .since_ms = now_ms,
                                   .ready_ms = now_ms};
     entry->lane->entry_count++;
     entry->key.rank = rank_of(queue, entry, now_ms);
-    put_in(queue, entry);
+    link_entry(queue, entry);
     return entry;
 }
 
@@ -297,7 +298,7 @@ struct queue_entry *queue_add_like(struct queue *queue, const struct queue_entry
     entry->gate = NULL;
     entry->lane = lane_of(queue, &of->lane->demand);
     entry->lane->entry_count++;
-    put_in(queue, entry);
+    link_entry(queue, entry);
     return entry;
 }
 
@@ -315,29 +316,29 @@ void queue_set_gate(struct queue *queue, struct queue_entry *entry, struct queue
     entry->gate = gate;
     if (entry->state != QUEUE_WAITING)
         return;
-    take_out(queue, entry);
-    entry->is_shut_out = true;
-    put_in(queue, entry);
+    unlink_entry(queue, entry);
+    entry->is_gated = true;
+    link_entry(queue, entry);
 }
 
 void queue_open_gate(struct queue *queue, struct queue_entry *entry, uint64_t now_ms)
 {
-    assert(entry->is_shut_out);
-    take_out(queue, entry);
-    entry->is_shut_out = false;
+    assert(entry->is_gated);
+    unlink_entry(queue, entry);
+    entry->is_gated = false;
     entry->ready_ms = now_ms;
     queue->ticket++;
-    entry->key.rank = rank_of(queue, entry, now_ms); // the discipline may be another by now
-    put_in(queue, entry);
+    entry->key.rank = rank_of(queue, entry, now_ms); // the discipline may have changed meanwhile
+    link_entry(queue, entry);
 }
 
-void queue_hurry(struct queue *queue, struct queue_entry *entry)
+void queue_expedite(struct queue *queue, struct queue_entry *entry)
 {
     assert(entry->state == QUEUE_FROZEN);
-    take_out(queue, entry);
-    entry->is_hurried = true;
+    unlink_entry(queue, entry);
+    entry->is_urgent = true;
     entry->key.rank = INT64_MIN;
-    put_in(queue, entry);
+    link_entry(queue, entry);
 }
 
 void queue_remove(struct queue *queue, struct queue_entry *entry)
@@ -346,7 +347,7 @@ void queue_remove(struct queue *queue, struct queue_entry *entry)
         *entry->gate = (struct queue_gate){.next_left = queue->left};
         queue->left = entry->gate;
     }
-    take_out(queue, entry);
+    unlink_entry(queue, entry);
     leave_lane(queue, entry->lane);
     free(entry);
 }
@@ -369,19 +370,19 @@ size_t queue_list_used(const struct queue *queue, struct resources_item out[QUEU
 static bool is_preemptible(const struct queue *queue, const struct queue_entry *entry)
 {
     const struct discipline *discipline = queue->choice.discipline;
-    return discipline->yield_ms && !entry->is_hurried &&
-           (entry->wish.preemptible ? entry->wish.preemptible == DEFINITION_PREEMPTIBLE_YES
-                                    : discipline->freezes_unasked);
+    return discipline->yield_ms && !entry->is_urgent &&
+           (entry->params.preemptible ? entry->params.preemptible == DEFINITION_PREEMPTIBLE_YES
+                                      : discipline->preempts_default);
 }
 
 struct victim {
-    struct queue_entry *entry; // NULL: none
+    struct queue_entry *entry; // NULL if there is no victim
     uint64_t yield_ms;
     int64_t rank;
 };
 
-// The first to be frozen of those that make room for `waiting` by now (NULL: of all that may be frozen).
-// What they would give back together is added to `free`. Where there are slots enough, it is cpu that lacks.
+// Picks the run to freeze first among those that `waiting` may preempt now (all preemptible runs if it is
+// NULL). Adds what they would all release to `free`. If slots suffice, only runs that use cpu are considered.
 static struct victim find_victim(struct queue *queue, const struct queue_entry *waiting, uint64_t now_ms,
                                  struct queue_amounts *free)
 {
@@ -391,13 +392,13 @@ static struct victim find_victim(struct queue *queue, const struct queue_entry *
         struct victim next = {.entry = queue->running[i]};
         if (!is_preemptible(queue, next.entry) || !(lacks_slots || next.entry->lane->demand.of[QUEUE_CPU]))
             continue;
-        const struct discipline_moment moment = moment_of(queue, next.entry, now_ms);
-        next.yield_ms = waiting ? queue->choice.discipline->yield_ms(next.entry, waiting, &moment) : 0;
+        const struct discipline_context context = context_of(queue, next.entry, now_ms);
+        next.yield_ms = waiting ? queue->choice.discipline->yield_ms(next.entry, waiting, &context) : 0;
         if (next.yield_ms > now_ms) {
-            queue->look_ms = MIN_OF(queue->look_ms, next.yield_ms);
+            queue->next_move_ms = MIN_OF(queue->next_move_ms, next.yield_ms);
             continue;
         }
-        take(free, next.entry, SHARED, -1);
+        reserve(free, next.entry, SHARED, -1);
         next.rank = rank_of(queue, next.entry, now_ms);
         if (!first.entry || next.yield_ms < first.yield_ms ||
             (next.yield_ms == first.yield_ms && next.rank > first.rank))
@@ -406,7 +407,8 @@ static struct victim find_victim(struct queue *queue, const struct queue_entry *
     return first;
 }
 
-// Its slice was over when it was over, however late that was seen: so slices that began together end so.
+// Freezes the victim. Its ready time is the nominal end of its slice, not now, so that timer delays do not
+// make slices drift apart.
 static enum queue_move freeze(struct queue *queue, const struct victim *victim, uint64_t now_ms,
                               struct queue_entry **ret_entry)
 {
@@ -416,7 +418,8 @@ static enum queue_move freeze(struct queue *queue, const struct victim *victim, 
     return QUEUE_FREEZE;
 }
 
-// `free` is what those before it in line leave. Without a move, what this one waits for is taken from it.
+// Tries to start or thaw `entry` with `free`, the resources not reserved by earlier entries, freezing another
+// run if needed. If that fails, reserves the entry's demand from `free`.
 static enum queue_move try_entry(struct queue *queue, struct queue_entry *entry, uint64_t now_ms,
                                  struct queue_amounts *free, struct queue_entry **ret_entry)
 {
@@ -432,13 +435,14 @@ static enum queue_move try_entry(struct queue *queue, struct queue_entry *entry,
         if (victim.entry && fits(&freed, entry, SHARED))
             return freeze(queue, &victim, now_ms, ret_entry);
     }
-    // Were a slot kept for one that waits for what a frozen run holds, neither would ever go on.
-    take(free, entry, SHARED, has_held);
-    take(free, entry, HELD, is_new);
+    // An entry waiting for a resource held by a frozen run must not reserve a slot, or the two would
+    // deadlock.
+    reserve(free, entry, SHARED, has_held);
+    reserve(free, entry, HELD, is_new);
     return QUEUE_NONE;
 }
 
-// Whether a slot is left for anybody further back, were all frozen that may be.
+// Returns true if a slot is free for later entries, or could be freed by preemption.
 static bool has_slot_left(const struct queue *queue, const struct queue_amounts *free)
 {
     int64_t count = free->of[QUEUE_SLOTS];
@@ -452,9 +456,9 @@ enum queue_move queue_next(struct queue *queue, uint64_t now_ms, struct queue_en
 {
     struct queue_amounts free = queue->free;
     struct queue_entry *entry = NULL;
-    if (now_ms < queue->look_ms)
+    if (now_ms < queue->next_move_ms)
         return QUEUE_NONE;
-    queue->look_ms = UINT64_MAX;
+    queue->next_move_ms = UINT64_MAX;
     if (free.of[QUEUE_SLOTS] < 0 || free.of[QUEUE_CPU] < 0) {
         const struct victim victim = find_victim(queue, NULL, now_ms, &free);
         if (victim.entry)
@@ -462,7 +466,8 @@ enum queue_move queue_next(struct queue *queue, uint64_t now_ms, struct queue_en
     }
     if (!has_slot_left(queue, &free))
         return QUEUE_NONE;
-    // All that were gone past may wait for what a frozen run holds: so that one is looked at in any case.
+    // The last pass always tries a frozen run, since all skipped entries may be waiting for a resource that
+    // it holds.
     for (int passed = 0; passed <= QUEUE_PASS_COUNT_MAX; passed++) {
         if (!(entry = find_after(queue, entry, passed < QUEUE_PASS_COUNT_MAX ? HEADS : FROZEN_HEADS)))
             break;

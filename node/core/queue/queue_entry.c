@@ -1,6 +1,6 @@
 #include "node/core/queue/queue_entry.h"
 
-enum { MARGIN_MS = 100 }; // beside a quarter of the length: what starting and ending a process may take
+enum { MARGIN_MS = 100 }; // allowance for process start and exit, on top of 25% of the estimate
 
 uint64_t queue_entry_spent_ms(const struct queue_entry *entry, enum queue_state state, uint64_t now_ms)
 {
@@ -11,29 +11,29 @@ uint64_t queue_entry_spent_ms(const struct queue_entry *entry, enum queue_state 
     return before_ms + (entry->state == state ? now_ms - entry->since_ms : 0);
 }
 
-// Having run for longer than this, it has clearly outrun its length.
-static uint64_t most_of(const struct queue_entry *entry)
+// Returns the run time beyond which the entry has clearly exceeded its estimate.
+static uint64_t limit_of(const struct queue_entry *entry)
 {
-    return entry->wish.length_ms + entry->wish.length_ms / 4 + MARGIN_MS;
+    return entry->params.length_ms + entry->params.length_ms / 4 + MARGIN_MS;
 }
 
-static uint64_t double_up_to(uint64_t most_ms, uint64_t ran_ms)
+static uint64_t double_up_to(uint64_t limit_ms, uint64_t ran_ms)
 {
-    while (most_ms < ran_ms)
-        most_ms *= 2;
-    return most_ms;
+    while (limit_ms < ran_ms)
+        limit_ms *= 2;
+    return limit_ms;
 }
 
 uint64_t queue_entry_left_ms(const struct queue_entry *entry, uint64_t now_ms)
 {
-    uint64_t ran_ms = queue_entry_spent_ms(entry, QUEUE_RUNNING, now_ms), length_ms = entry->wish.length_ms;
-    if (ran_ms <= most_of(entry))
+    uint64_t ran_ms = queue_entry_spent_ms(entry, QUEUE_RUNNING, now_ms), length_ms = entry->params.length_ms;
+    if (ran_ms <= limit_of(entry))
         return length_ms - MIN_OF(ran_ms, length_ms);
-    return double_up_to(most_of(entry), ran_ms) - ran_ms;
+    return double_up_to(limit_of(entry), ran_ms) - ran_ms;
 }
 
-uint64_t queue_entry_outrun_ms(const struct queue_entry *entry, uint64_t now_ms)
+uint64_t queue_entry_overrun_ms(const struct queue_entry *entry, uint64_t now_ms)
 {
     uint64_t ran_ms = queue_entry_spent_ms(entry, QUEUE_RUNNING, now_ms);
-    return now_ms + double_up_to(most_of(entry), ran_ms) - ran_ms + 1;
+    return now_ms + double_up_to(limit_of(entry), ran_ms) - ran_ms + 1;
 }

@@ -1,10 +1,10 @@
-// queue_entry.h - one run as the queue of its node sees it, from when it is due until it has ended.
+// queue_entry.h - a run's entry in the node's run queue, from its due time until it ends.
 //
 //               QUEUE_START              QUEUE_FREEZE
-//   WAITING -----------------> RUNNING <--------------> FROZEN          queue_remove: from any of them
+//   WAITING -----------------> RUNNING <--------------> FROZEN          queue_remove: from any state
 //                                          QUEUE_THAW
 //
-// Times are monotonic milliseconds. Only queue.c changes an entry, but for `owner` and the predictions.
+// Times are monotonic milliseconds. Only queue.c modifies an entry, except for `owner` and the predictions.
 #ifndef NODE_CORE_QUEUE_QUEUE_ENTRY_H
 #define NODE_CORE_QUEUE_QUEUE_ENTRY_H
 
@@ -13,46 +13,46 @@
 
 enum queue_state { QUEUE_WAITING, QUEUE_RUNNING, QUEUE_FROZEN };
 
-struct queue_wish {  // what a run brings along
-    int64_t came_ms; // when it was due; before the process began: below 0
+struct queue_params { // a run's scheduling parameters
+    int64_t due_ms;   // due time; negative if before this process started
     uint64_t length_ms;
-    uint8_t priority; // 0 to 100; the higher goes first
-    bool is_guess;    // nobody knows its length
+    uint8_t priority; // 0 to 100; higher goes first
+    bool is_guess;    // length_ms is a guess because the duration is unknown
     enum definition_preemptible preemptible;
 };
 
-struct queue_key {   // the lower goes first
-    int64_t rank;    // by the discipline
-    uint64_t serial; // of its coming
+struct queue_key {   // sort key; lower goes first
+    int64_t rank;    // computed by the discipline
+    uint64_t serial; // arrival order, used to break ties
 };
 
-struct queue_gate { // somebody else has a say in when an entry may start, and wants to know when it is gone
-    struct queue_entry *entry;    // NULL: it is gone
-    struct queue_gate *next_left; // in queue.left
+struct queue_gate {               // lets another module hold back an entry and learn of its removal
+    struct queue_entry *entry;    // NULL once the entry has been removed
+    struct queue_gate *next_left; // link in queue.left
 };
 
 struct queue_entry {
-    struct tree_node by_key; // first; unless it runs
+    struct tree_node by_key; // must be the first member; unused while the entry is running
     struct queue_key key;
-    struct queue_lane *lane; // its demand
-    struct queue_wish wish;
+    struct queue_lane *lane; // the lane for this entry's demand
+    struct queue_params params;
     enum queue_state state;
-    bool is_hurried;                       // see queue_hurry
-    bool is_shut_out;                      // it waits, but not in line: its gate is shut
-    uint64_t since_ms;                     // in its state
-    uint64_t ready_ms;                     // since when it might go on: it came, or its slice was over
-    uint64_t waited_ms, ran_ms, frozen_ms; // before since_ms
-    uint64_t predicted_start_ms, predicted_end_ms; // the first that were made; 0: none
-    struct queue_gate *gate;                       // borrowed; NULL: it has none
+    bool is_urgent;                                // see queue_expedite
+    bool is_gated;                                 // waiting outside its lane because its gate is closed
+    uint64_t since_ms;                             // time of the last state change
+    uint64_t ready_ms;                             // time of arrival, or end of the last time slice
+    uint64_t waited_ms, ran_ms, frozen_ms;         // total time in each state before since_ms
+    uint64_t predicted_start_ms, predicted_end_ms; // first predictions made, or 0 if none
+    struct queue_gate *gate;                       // borrowed; NULL if the entry has no gate
     void *owner;
 };
 
-// How long it has been in this state altogether.
+// Returns the total time that the entry has spent in `state`.
 uint64_t queue_entry_spent_ms(const struct queue_entry *entry, enum queue_state state, uint64_t now_ms);
-// How long it will run yet. One that has clearly outrun its length is thought to take twice as long, and so
-// on; until that is clear it is about to end.
+// Returns the expected remaining run time. This is 0 for a slight overrun; after a clear overrun the estimate
+// doubles, repeatedly if needed.
 uint64_t queue_entry_left_ms(const struct queue_entry *entry, uint64_t now_ms);
-// When one that goes on running is next thought to take longer.
-uint64_t queue_entry_outrun_ms(const struct queue_entry *entry, uint64_t now_ms);
+// Returns the time at which the estimate of a running entry will next be raised.
+uint64_t queue_entry_overrun_ms(const struct queue_entry *entry, uint64_t now_ms);
 
 #endif

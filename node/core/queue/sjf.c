@@ -1,10 +1,10 @@
-// sjf.c - shortest job first: the least mean waiting time of all orders that freeze nothing.
+// sjf.c - shortest job first (SJF), which minimizes the mean waiting time without preemption.
 #include "node/core/queue/discipline.h"
 
-static int64_t rank(const struct queue_entry *entry, const struct discipline_moment *moment)
+static int64_t rank(const struct queue_entry *entry, const struct discipline_context *context)
 {
-    (void)moment;
-    return (int64_t)entry->wish.length_ms;
+    (void)context;
+    return (int64_t)entry->params.length_ms;
 }
 
 const struct discipline sjf_discipline = {.name = "sjf", .rank = rank};

@@ -1,17 +1,17 @@
-// srtf.c - shortest remaining time first: what needs longer yet than a newcomer is frozen for it.
+// srtf.c - shortest remaining time first (SRTF): a run is preempted by one that needs less time to finish.
 #include "node/core/queue/discipline.h"
 
-static int64_t rank(const struct queue_entry *entry, const struct discipline_moment *moment)
+static int64_t rank(const struct queue_entry *entry, const struct discipline_context *context)
 {
-    return (int64_t)queue_entry_left_ms(entry, moment->now_ms);
+    return (int64_t)queue_entry_left_ms(entry, context->now_ms);
 }
 
-// What is left of a run grows when it outruns its length: so the question is put again.
+// The remaining time grows when a run exceeds its estimate, so the comparison is repeated at that point.
 static uint64_t yield_ms(const struct queue_entry *running, const struct queue_entry *waiting,
-                         const struct discipline_moment *moment)
+                         const struct discipline_context *context)
 {
-    return waiting->key.rank < rank(running, moment) ? 0 : queue_entry_outrun_ms(running, moment->now_ms);
+    return waiting->key.rank < rank(running, context) ? 0 : queue_entry_overrun_ms(running, context->now_ms);
 }
 
 const struct discipline srtf_discipline = {
-    .name = "srtf", .freezes_unasked = true, .rank = rank, .yield_ms = yield_ms};
+    .name = "srtf", .preempts_default = true, .rank = rank, .yield_ms = yield_ms};

@@ -1,15 +1,15 @@
-// weighted.c - the least resource demand over priority first: T = sum R / P.
+// weighted.c - weighted scheduling: the lowest ratio of resource demand to priority goes first, T = sum R /
+// P.
 //
-// Each R is a share of what the node has, or bytes of memory would outweigh all else. Priority 0 comes last,
-// and there too the least demand first.
+// Each R is a fraction of the node's capacity, so that memory in bytes does not dominate. Priority 0 goes
+// last, also ordered by demand.
 #include "node/core/queue/discipline.h"
 
-static int64_t rank(const struct queue_entry *entry, const struct discipline_moment *moment)
+static int64_t rank(const struct queue_entry *entry, const struct discipline_context *context)
 {
-    // Rounded once and at the end, so that equal quotients stay equal, and the one that came first goes
-    // first.
-    int64_t fine = (int64_t)(1e11 * moment->share / MAX_OF(entry->wish.priority, 1) + 0.5);
-    return entry->wish.priority ? fine : fine + (INT64_C(1) << 62);
+    // Rounding only once, at the end, keeps equal ratios equal, so that arrival order breaks the tie.
+    int64_t fine = (int64_t)(1e11 * context->share / MAX_OF(entry->params.priority, 1) + 0.5);
+    return entry->params.priority ? fine : fine + (INT64_C(1) << 62);
 }
 
 const struct discipline weighted_discipline = {.name = "weighted", .rank = rank};

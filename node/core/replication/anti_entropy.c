@@ -19,15 +19,16 @@ static struct anti_entropy_peer *find_peer(struct anti_entropy_page *page, const
     return FIND_BY(page->peers, page->peer_count, id, id);
 }
 
-static bool is_under_way(const struct anti_entropy_page *page, uint64_t number)
+static bool is_current(const struct anti_entropy_page *page, uint64_t number)
 {
     return page->deadline_ms && page->number == number;
 }
 
-static struct anti_entropy_peer *find_asked(struct ledger *ledger, const struct node_id *id, uint64_t number)
+static struct anti_entropy_peer *find_page_peer(struct ledger *ledger, const struct node_id *id,
+                                                uint64_t number)
 {
     struct anti_entropy_page *page = &ledger->anti_entropy.page;
-    return is_under_way(page, number) ? find_peer(page, id) : NULL;
+    return is_current(page, number) ? find_peer(page, id) : NULL;
 }
 
 static void add_job(struct ledger *ledger, const char *name)
@@ -38,12 +39,13 @@ static void add_job(struct ledger *ledger, const char *name)
     if (!replication_find_keepers(ledger, name, &rank))
         return;
     memcpy(job.name, name, strlen(name) + 1);
-    for (size_t i = 0; i < rank.count && !ledger->fleet->twin.is_aside; i++)
-        if (!node_id_equal(&rank.nodes[i], &ledger->self->id) && fleet_keeps(ledger->fleet, &rank.nodes[i]))
+    for (size_t i = 0; i < rank.count && !ledger->fleet->twin.is_passive; i++)
+        if (!node_id_equal(&rank.nodes[i], &ledger->self->id) &&
+            fleet_can_store(ledger->fleet, &rank.nodes[i]))
             job.keepers[job.keeper_count++] = rank.nodes[i];
-    if (ledger->fleet->twin.is_aside) // the node itself, which is somewhere else
+    if (ledger->fleet->twin.is_passive) // a passive clone syncs only with its original, which has the same id
         job.keepers[job.keeper_count++] = ledger->self->id;
-    job.keys = anti_entropy_settled_keepers_of(&rank, anti_entropy_is_each(ledger, name));
+    job.keys = anti_entropy_settled_keepers_of(&rank, anti_entropy_is_per_node(ledger, name));
     if (!job.keeper_count || anti_entropy_settled_has(&ledger->anti_entropy.settled, name, &job.keys))
         return;
     for (size_t i = 0; i < job.keeper_count; i++)
@@ -53,7 +55,7 @@ static void add_job(struct ledger *ledger, const char *name)
     page->jobs[page->job_count++] = job;
 }
 
-static void ask_names(struct ledger *ledger)
+static void query_names(struct ledger *ledger)
 {
     struct anti_entropy_page *page = &ledger->anti_entropy.page;
     struct effect_query query = {
@@ -61,24 +63,24 @@ static void ask_names(struct ledger *ledger)
     anti_entropy_page_clear(page);
     page->number = ++ledger->anti_entropy.number;
     page->serial = ledger->anti_entropy.serial;
-    page->deadline_ms = ledger->self->now_ms + ANTI_ENTROPY_PATIENCE_MS;
-    // Rounded, so that all who compare within seconds have the same windows, which the store remembers.
+    page->deadline_ms = ledger->self->now_ms + ANTI_ENTROPY_TIMEOUT_MS;
+    // Rounding gives comparisons made within seconds of each other the same windows, which the store caches.
     page->moment_ms = ledger->self->wall_ms / MESSAGE_WINDOW_MS * MESSAGE_WINDOW_MS;
-    page->reading = 1; // the names
+    page->reading = 1; // the query for the job names
     page->has_more = false;
     anti_entropy_begin(
-        ledger, &(struct anti_entropy_look){.mode = ANTI_ENTROPY_NAMING, .number = page->number}, &query);
+        ledger, &(struct anti_entropy_scan){.mode = ANTI_ENTROPY_NAMING, .number = page->number}, &query);
 }
 
 static void end_walk(struct ledger *ledger)
 {
-    struct anti_entropy *copies = &ledger->anti_entropy;
-    copies->is_walking = false;
-    if (!copies->is_unsettled || copies->is_wanted)
+    struct anti_entropy *state = &ledger->anti_entropy;
+    state->is_walking = false;
+    if (!state->is_unsettled || state->is_wanted)
         return;
-    copies->is_wanted = true;
-    copies->start_ms = ledger->self->now_ms + copies->again_ms;
-    copies->again_ms = MIN_OF(2 * copies->again_ms, (uint64_t)ANTI_ENTROPY_AGAIN_MS_MAX);
+    state->is_wanted = true;
+    state->start_ms = ledger->self->now_ms + state->retry_ms;
+    state->retry_ms = MIN_OF(2 * state->retry_ms, (uint64_t)ANTI_ENTROPY_RETRY_MS_MAX);
 }
 
 static bool is_answered(const struct anti_entropy_peer *peer)
@@ -86,7 +88,7 @@ static bool is_answered(const struct anti_entropy_peer *peer)
     return peer->has_compared && !peer->reading && !peer->is_offered && peer->offered_size == peer->ids.size;
 }
 
-static bool lacks_nothing(struct anti_entropy_page *page, const struct anti_entropy_job *job)
+static bool is_in_sync(struct anti_entropy_page *page, const struct anti_entropy_job *job)
 {
     bool is_complete = true;
     for (size_t i = 0; i < job->keeper_count; i++) {
@@ -99,18 +101,18 @@ static bool lacks_nothing(struct anti_entropy_page *page, const struct anti_entr
 
 static void end_page(struct ledger *ledger)
 {
-    struct anti_entropy *copies = &ledger->anti_entropy;
-    struct anti_entropy_page *page = &copies->page;
+    struct anti_entropy *state = &ledger->anti_entropy;
+    struct anti_entropy_page *page = &state->page;
     for (size_t i = 0; i < page->job_count; i++) {
-        bool is_settled_now = lacks_nothing(page, &page->jobs[i]);
-        copies->is_unsettled |= !is_settled_now;
-        if (is_settled_now && page->serial == copies->serial)
-            anti_entropy_settled_add(&copies->settled, page->jobs[i].name, &page->jobs[i].keys);
+        bool is_settled_now = is_in_sync(page, &page->jobs[i]);
+        state->is_unsettled |= !is_settled_now;
+        if (is_settled_now && page->serial == state->serial)
+            anti_entropy_settled_add(&state->settled, page->jobs[i].name, &page->jobs[i].keys);
     }
     bool has_more = page->has_more;
     anti_entropy_page_clear(page);
     if (has_more)
-        ask_names(ledger);
+        query_names(ledger);
     else
         end_walk(ledger);
 }
@@ -127,32 +129,32 @@ static void end_page_if_answered(struct ledger *ledger)
 
 void anti_entropy_tick(struct ledger *ledger)
 {
-    struct anti_entropy *copies = &ledger->anti_entropy;
-    if (copies->is_walking && ledger->self->now_ms >= copies->page.deadline_ms) {
-        copies->is_unsettled |= copies->page.reading > 0;
+    struct anti_entropy *state = &ledger->anti_entropy;
+    if (state->is_walking && ledger->self->now_ms >= state->page.deadline_ms) {
+        state->is_unsettled |= state->page.reading > 0;
         end_page(ledger);
-    } else if (!copies->is_walking && copies->is_wanted && ledger->self->now_ms >= copies->start_ms &&
+    } else if (!state->is_walking && state->is_wanted && ledger->self->now_ms >= state->start_ms &&
                fleet_is_settled(ledger->fleet)) {
-        copies->is_walking = true;
-        copies->is_wanted = copies->is_unsettled = false;
-        copies->page.last[0] = 0;
-        ask_names(ledger);
+        state->is_walking = true;
+        state->is_wanted = state->is_unsettled = false;
+        state->page.last[0] = 0;
+        query_names(ledger);
     }
 }
 
-bool anti_entropy_are_made(struct ledger *ledger)
+bool anti_entropy_is_synced(struct ledger *ledger)
 {
-    struct anti_entropy *copies = &ledger->anti_entropy;
-    if (!copies->is_walking && !copies->is_wanted)
+    struct anti_entropy *state = &ledger->anti_entropy;
+    if (!state->is_walking && !state->is_wanted)
         return true;
-    copies->start_ms = ledger->self->now_ms;
+    state->start_ms = ledger->self->now_ms;
     anti_entropy_tick(ledger);
     return false;
 }
 
-// --- asking ---
+// --- comparing ---
 
-static void ask_peer(struct ledger *ledger, const struct anti_entropy_peer *peer)
+static void send_compare(struct ledger *ledger, const struct anti_entropy_peer *peer)
 {
     const struct anti_entropy_page *page = &ledger->anti_entropy.page;
     struct message_compare compare = {.number = page->number, .moment_ms = page->moment_ms};
@@ -162,11 +164,11 @@ static void ask_peer(struct ledger *ledger, const struct anti_entropy_peer *peer
         const struct anti_entropy_job *job = &page->jobs[i];
         if (!node_id_is_among(&peer->id, job->keepers, job->keeper_count))
             continue;
-        struct message_compare_job *asked = &compare.jobs[compare.count++];
-        asked->index = (uint16_t)i;
-        asked->from_ms = job->windows.from_ms;
-        snprintf(asked->job, sizeof asked->job, "%s", job->name);
-        message_digest(bytes_of(job->windows.digests, sizeof job->windows.digests), asked->digest);
+        struct message_compare_job *item = &compare.jobs[compare.count++];
+        item->index = (uint16_t)i;
+        item->from_ms = job->windows.from_ms;
+        snprintf(item->job, sizeof item->job, "%s", job->name);
+        message_digest(bytes_of(job->windows.digests, sizeof job->windows.digests), item->digest);
     }
     message_compare_encode(&compare, &body);
     (void)links_send(ledger->net, &peer->id, MESSAGE_COMPARE, buffer_view(&body));
@@ -186,33 +188,34 @@ static void read_names(struct ledger *ledger, struct bytes names)
     }
 }
 
-static void names_are_read(struct ledger *ledger, bool more)
+static void on_names_read(struct ledger *ledger, bool more)
 {
     struct anti_entropy_page *page = &ledger->anti_entropy.page;
     page->has_more = more;
     page->reading = page->job_count;
     for (size_t i = 0; i < page->job_count; i++) {
-        const struct anti_entropy_look look = {
+        const struct anti_entropy_scan scan = {
             .mode = ANTI_ENTROPY_READING, .number = page->number, .index = (uint16_t)i};
         struct effect_query query =
             anti_entropy_query(ledger, EFFECT_QUERY_DIGESTS, page->jobs[i].name, 0, page->moment_ms);
-        anti_entropy_begin(ledger, &look, &query);
+        anti_entropy_begin(ledger, &scan, &query);
     }
     end_page_if_answered(ledger);
 }
 
-static void job_is_read(struct ledger *ledger)
+static void on_job_read(struct ledger *ledger)
 {
     struct anti_entropy_page *page = &ledger->anti_entropy.page;
     assert(page->reading > 0);
     if (--page->reading)
         return;
     for (size_t i = 0; i < page->peer_count; i++)
-        ask_peer(ledger, &page->peers[i]);
+        send_compare(ledger, &page->peers[i]);
 }
 
-// Up to the oldest in which this node has something, and something else. Those before it are small, and what
-// a run said moves into them when it ends.
+// Returns the number of age windows to offer: up to the oldest that is non-empty here and differs from the
+// peer's. Newer windows are included because they are small, and a run's output moves into them when the run
+// ends.
 static uint8_t count_differing(const struct message_windows *here, const struct message_windows *there)
 {
     static const uint8_t none[MESSAGE_DIGEST_SIZE];
@@ -233,7 +236,7 @@ static void read_differing(struct ledger *ledger, struct anti_entropy_peer *peer
                           : 0;
     if (!windows)
         return;
-    const struct anti_entropy_look look = {
+    const struct anti_entropy_scan scan = {
         .mode = ANTI_ENTROPY_OFFERING, .peer = peer->id, .number = page->number, .index = compared->index};
     struct effect_query query =
         anti_entropy_query(ledger, EFFECT_QUERY_IDS, job->name, compared->windows.from_ms, page->moment_ms);
@@ -241,19 +244,19 @@ static void read_differing(struct ledger *ledger, struct anti_entropy_peer *peer
     for (size_t k = 0; k < job->keeper_count; k++)
         job->differs[k] |= node_id_equal(&job->keepers[k], &peer->id);
     peer->reading++;
-    anti_entropy_begin(ledger, &look, &query);
+    anti_entropy_begin(ledger, &scan, &query);
 }
 
-bool anti_entropy_compared(struct ledger *ledger, const struct node_id *from, struct bytes body)
+bool anti_entropy_on_compared(struct ledger *ledger, const struct node_id *from, struct bytes body)
 {
     struct message_compared compared;
     if (message_compared_decode(body, &compared))
         return false;
-    struct anti_entropy_peer *peer = find_asked(ledger, from, compared.number);
+    struct anti_entropy_peer *peer = find_page_peer(ledger, from, compared.number);
     if (!peer || peer->has_compared)
         return true;
     peer->has_compared = true;
-    ledger->anti_entropy.page.deadline_ms = ledger->self->now_ms + ANTI_ENTROPY_PATIENCE_MS;
+    ledger->anti_entropy.page.deadline_ms = ledger->self->now_ms + ANTI_ENTROPY_TIMEOUT_MS;
     for (size_t i = 0; i < compared.count; i++)
         read_differing(ledger, peer, &compared.differing[i]);
     end_page_if_answered(ledger);
@@ -277,88 +280,88 @@ static void offer_next(struct ledger *ledger, struct anti_entropy_peer *peer)
     (void)links_send(ledger->net, &peer->id, MESSAGE_OFFER, buffer_view(&body));
 }
 
-bool anti_entropy_lacked(struct ledger *ledger, const struct node_id *from, struct bytes body)
+bool anti_entropy_on_lack(struct ledger *ledger, const struct node_id *from, struct bytes body)
 {
     struct message_offer lacking;
     if (message_offer_decode(body, &lacking))
         return false;
-    struct anti_entropy_peer *peer = find_asked(ledger, from, lacking.number);
+    struct anti_entropy_peer *peer = find_page_peer(ledger, from, lacking.number);
     if (!peer || !peer->is_offered)
         return true;
     peer->is_offered = false;
-    ledger->anti_entropy.page.deadline_ms = ledger->self->now_ms + ANTI_ENTROPY_PATIENCE_MS;
+    ledger->anti_entropy.page.deadline_ms = ledger->self->now_ms + ANTI_ENTROPY_TIMEOUT_MS;
     if (lacking.count) {
-        const struct anti_entropy_look look = {
+        const struct anti_entropy_scan scan = {
             .mode = ANTI_ENTROPY_SENDING, .peer = *from, .number = lacking.number};
         struct effect_query query = {
             .kind = EFFECT_QUERY_RECORDS, .job = "", .ids = bytes_of(lacking.ids, lacking.count * HASH_SIZE)};
         peer->has_lacked = true;
-        anti_entropy_begin(ledger, &look, &query);
+        anti_entropy_begin(ledger, &scan, &query);
     }
     offer_next(ledger, peer);
     end_page_if_answered(ledger);
     return true;
 }
 
-static void send_held(struct ledger *ledger, struct anti_entropy_look *look)
+static void flush_batch(struct ledger *ledger, struct anti_entropy_scan *scan)
 {
-    (void)replication_send(ledger, &look->peer, look->held, look->held_count);
-    for (size_t i = 0; i < look->held_count; i++)
-        free((void *)(uintptr_t)look->held[i].data);
-    look->held_count = look->held_size = 0;
+    (void)replication_send(ledger, &scan->peer, scan->held, scan->held_count);
+    for (size_t i = 0; i < scan->held_count; i++)
+        free((void *)(uintptr_t)scan->held[i].data);
+    scan->held_count = scan->held_size = 0;
 }
 
-static void hold(struct ledger *ledger, struct anti_entropy_look *look, struct bytes envelope)
+static void batch_record(struct ledger *ledger, struct anti_entropy_scan *scan, struct bytes envelope)
 {
-    *APPEND(look->held, look->held_count, look->held_capacity) =
+    *APPEND(scan->held, scan->held_count, scan->held_capacity) =
         bytes_of(base_copy(envelope.data, envelope.size), envelope.size);
-    look->held_size += envelope.size;
-    if (look->held_size >= ANTI_ENTROPY_HELD_SIZE)
-        send_held(ledger, look);
+    scan->held_size += envelope.size;
+    if (scan->held_size >= ANTI_ENTROPY_HELD_SIZE)
+        flush_batch(ledger, scan);
 }
 
-// --- what this disk says ---
+// --- disk query results ---
 
-static struct anti_entropy_look *find_look(struct ledger *ledger, uint64_t query)
+static struct anti_entropy_scan *find_scan(struct ledger *ledger, uint64_t query)
 {
-    return FIND_BY(ledger->anti_entropy.looks, ledger->anti_entropy.look_count, query, &query);
+    return FIND_BY(ledger->anti_entropy.scans, ledger->anti_entropy.scan_count, query, &query);
 }
 
 bool anti_entropy_row(struct ledger *ledger, uint64_t query, const struct event_row *row)
 {
-    struct anti_entropy_look *look = find_look(ledger, query);
+    struct anti_entropy_scan *scan = find_scan(ledger, query);
     struct anti_entropy_page *page = &ledger->anti_entropy.page;
     struct anti_entropy_peer *peer;
-    if (!look)
+    if (!scan)
         return false;
-    switch (look->mode) {
+    switch (scan->mode) {
     case ANTI_ENTROPY_NAMING:
-        if (is_under_way(page, look->number))
+        if (is_current(page, scan->number))
             read_names(ledger, row->is.list);
         break;
     case ANTI_ENTROPY_READING:
         assert(row->is.list.size == sizeof page->jobs[0].windows);
-        if (is_under_way(page, look->number))
-            memcpy(&page->jobs[look->index].windows, row->is.list.data, row->is.list.size);
+        if (is_current(page, scan->number))
+            memcpy(&page->jobs[scan->index].windows, row->is.list.data, row->is.list.size);
         break;
     case ANTI_ENTROPY_OFFERING:
-        if ((peer = find_asked(ledger, &look->peer, look->number)))
+        if ((peer = find_page_peer(ledger, &scan->peer, scan->number)))
             buffer_add(&peer->ids, row->is.list.data, row->is.list.size);
         break;
     case ANTI_ENTROPY_SENDING:
-        hold(ledger, look, row->envelope);
+        batch_record(ledger, scan, row->envelope);
         break;
     case ANTI_ENTROPY_COMPARING:
     case ANTI_ENTROPY_CHECKING:
-        anti_entropy_answer_row(ledger, look, row);
+        anti_entropy_answer_row(ledger, scan, row);
         break;
     }
     return true;
 }
 
-static void ids_are_read(struct ledger *ledger, const struct anti_entropy_look *look)
+static void on_ids_read(struct ledger *ledger, const struct anti_entropy_scan *scan)
 {
-    struct anti_entropy_peer *peer = find_asked(ledger, &look->peer, look->number);
+    struct anti_entropy_peer *peer = find_page_peer(ledger, &scan->peer, scan->number);
     if (!peer)
         return;
     assert(peer->reading > 0);
@@ -367,38 +370,39 @@ static void ids_are_read(struct ledger *ledger, const struct anti_entropy_look *
     end_page_if_answered(ledger);
 }
 
-static void look_is_done(struct ledger *ledger, struct anti_entropy_look *look, bool more)
+static void on_scan_done(struct ledger *ledger, struct anti_entropy_scan *scan, bool more)
 {
     const struct anti_entropy_page *page = &ledger->anti_entropy.page;
-    switch (look->mode) {
+    switch (scan->mode) {
     case ANTI_ENTROPY_NAMING:
-        if (is_under_way(page, look->number))
-            names_are_read(ledger, more);
+        if (is_current(page, scan->number))
+            on_names_read(ledger, more);
         return;
     case ANTI_ENTROPY_READING:
-        if (is_under_way(page, look->number))
-            job_is_read(ledger);
+        if (is_current(page, scan->number))
+            on_job_read(ledger);
         return;
     case ANTI_ENTROPY_OFFERING:
-        ids_are_read(ledger, look);
+        on_ids_read(ledger, scan);
         return;
     case ANTI_ENTROPY_SENDING:
-        send_held(ledger, look);
+        flush_batch(ledger, scan);
         return;
     case ANTI_ENTROPY_COMPARING:
     case ANTI_ENTROPY_CHECKING:
-        anti_entropy_answer_done(ledger, look);
+        anti_entropy_answer_done(ledger, scan);
         return;
     }
 }
 
 bool anti_entropy_rows_done(struct ledger *ledger, uint64_t query, bool more)
 {
-    struct anti_entropy_look *found = find_look(ledger, query);
+    struct anti_entropy_scan *found = find_scan(ledger, query);
     if (!found)
         return false;
-    CLEANUP(anti_entropy_look_deinit) struct anti_entropy_look look = *found; // what follows may add others
-    *found = ledger->anti_entropy.looks[--ledger->anti_entropy.look_count];
-    look_is_done(ledger, &look, more);
+    // Copy, since the handler may add scans
+    CLEANUP(anti_entropy_scan_deinit) struct anti_entropy_scan scan = *found;
+    *found = ledger->anti_entropy.scans[--ledger->anti_entropy.scan_count];
+    on_scan_done(ledger, &scan, more);
     return true;
 }

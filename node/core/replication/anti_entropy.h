@@ -1,28 +1,24 @@
-// anti_entropy.h - old records and new keepers: what was written before is offered to whoever keeps it now.
+// anti_entropy.h - anti-entropy for the ledger: offers existing records to the job's current replicas.
 //
-//   a node with records of the job                       a keeper of it
-//   COMPARE  digests of what is here of 64 jobs ------>  looks at its own disk
-//            <------------------------------- COMPARED   those of which it has something else; digests by age
-//   OFFER    the ids of records that are no older ----->
-//            <----------------------------------- LACK   those that are not there
-//   KEEP     the records ------------------------------> stored, as new ones are (replication.h)
+//   a node with records of the job                       a replica
+//   COMPARE  digests of 64 jobs ---------------------->  compares with its own disk
+//            <------------------------------- COMPARED   the jobs that differ, with digests by age
+//   OFFER    record ids, back to the oldest mismatch ->
+//            <----------------------------------- LACK   the ids that it is missing
+//   KEEP     the records ------------------------------> stored like new records (replication.h)
 //
-// The asker says from which due time on it compares, so that both look at the same part of a history that
-// each trims when it comes to it. Where the other has dropped some of that part, it says from where it has
-// all, and nothing older is offered: what was dropped stays so.
+// The requester names the first due time to compare, because nodes prune at different moments. If the replica
+// has pruned part of that range, it reports where its history starts and nothing older is offered.
 //
-// A node walks over all names that its ledger speaks of, and does this with every keeper of each, until the
-// keeper lacked nothing. It walks when it comes itself, when a node came, went or began anew (a power cut may
-// have cost it what it had not yet on disk, its own word too, or its disk was replaced), and when the keepers
-// of a job may be others for another reason. Nothing is said of names that were settled under the same
-// keepers, none of which came, went or began anew. Whoever has records does so, keeper or not: it may be the
-// only one. While nobody comes or goes, nothing is sent.
+// A node walks over all job names in its ledger and syncs with each job's replicas until none is missing
+// anything. A walk starts when this node starts; when a peer joins, leaves or restarts (it may have lost
+// unsynced writes or its disk); and when a job's replicas may have changed. Jobs already in sync with the
+// same, unchanged replicas are skipped, so a stable fleet sends nothing. Non-replicas walk too, since they
+// may hold the only copy of a record. A passive clone (inbox/twin.h) syncs only with its original.
 //
-// A copy that stands aside (inbox/twin.h) does this with the node it is a copy of, and nobody else.
-//
-// Bounded: what is kept of a job's history (jobs_history), and its newest ANTI_ENTROPY_ITEM_COUNT_MAX items;
-// one message of each kind under way per pair of nodes; who does not answer is passed over, and asked again
-// in a later walk, ever less often.
+// Limits: only a job's retained history (jobs_retention) is compared, up to the newest
+// ANTI_ENTROPY_ITEM_COUNT_MAX items. One message of each kind is in flight per pair of nodes. A peer that
+// does not reply is skipped and retried in later walks with exponential backoff.
 #ifndef NODE_CORE_REPLICATION_ANTI_ENTROPY_H
 #define NODE_CORE_REPLICATION_ANTI_ENTROPY_H
 
@@ -38,129 +34,129 @@ struct ledger;
 
 enum {
     ANTI_ENTROPY_ITEM_COUNT_MAX = 8192,
-    ANTI_ENTROPY_SETTLE_MS = 2000,    // changes come together
-    ANTI_ENTROPY_SPREAD_MS = 10,      // for each member
-    ANTI_ENTROPY_PATIENCE_MS = 10000, // without any answer
-    ANTI_ENTROPY_AGAIN_MS = 5000,     // until the next walk when something was lacking; doubled each time
-    ANTI_ENTROPY_AGAIN_MS_MAX = 5 * 60 * 1000,
-    ANTI_ENTROPY_LOOK_COUNT_MAX = 4,    // offers and wants of one node that are being answered
-    ANTI_ENTROPY_HELD_SIZE = 48 * 1024, // of records gathered for one message
+    ANTI_ENTROPY_SETTLE_MS = 2000,   // delay before a walk, to batch changes
+    ANTI_ENTROPY_SPREAD_MS = 10,     // random extra delay per fleet member
+    ANTI_ENTROPY_TIMEOUT_MS = 10000, // a page is abandoned after this long without a reply
+    ANTI_ENTROPY_RETRY_MS = 5000,    // delay before repeating a walk that found gaps; doubles each time
+    ANTI_ENTROPY_RETRY_MS_MAX = 5 * 60 * 1000,
+    ANTI_ENTROPY_SCAN_COUNT_MAX = 4,    // concurrent OFFER and LACK messages handled per peer
+    ANTI_ENTROPY_HELD_SIZE = 48 * 1024, // bytes of records batched into one message
 };
 
-struct anti_entropy_job { // one of the page
+struct anti_entropy_job { // one job of the current page
     char name[NAME_JOB_ROOM];
-    struct node_id keepers[OWNER_KEEPER_COUNT]; // the others
+    struct node_id keepers[OWNER_KEEPER_COUNT]; // the job's replicas, excluding this node
     bool differs[OWNER_KEEPER_COUNT];
     size_t keeper_count;
     struct anti_entropy_settled_keepers keys;
     struct message_windows windows;
 };
 
-struct anti_entropy_peer { // a keeper of some job of the page
+struct anti_entropy_peer { // a replica of at least one job in the page
     struct node_id id;
     bool has_compared, is_offered, has_lacked;
-    size_t reading;      // jobs whose ids are being read for it
-    struct buffer ids;   // owned; to be offered
-    size_t offered_size; // of them
+    size_t reading;      // number of jobs whose record ids are being read for this peer
+    struct buffer ids;   // owned; record ids to offer
+    size_t offered_size; // bytes of `ids` already offered
 };
 
-struct anti_entropy_page {         // jobs that are compared together
+struct anti_entropy_page {         // a batch of jobs that are compared together
     struct anti_entropy_job *jobs; // owned
     size_t job_count;
     struct anti_entropy_peer *peers; // owned
     size_t peer_count, peer_capacity;
-    size_t reading;       // jobs whose ids are being read
-    uint64_t number;      // in the messages
-    uint64_t serial;      // of the changes when it began
-    uint64_t deadline_ms; // monotonic; 0: no page is under way
-    int64_t moment_ms;    // wall time from which windows are counted back
+    size_t reading;       // number of jobs with a disk query in progress
+    uint64_t number;      // page number, which identifies the page in messages
+    uint64_t serial;      // value of the change counter when the page started
+    uint64_t deadline_ms; // monotonic timeout, or 0 if no page is in progress
+    int64_t moment_ms;    // reference wall time for the age windows
     char last[NAME_JOB_ROOM];
     bool has_more;
 };
 
-enum anti_entropy_look_mode {
-    ANTI_ENTROPY_NAMING,    // the next names
-    ANTI_ENTROPY_READING,   // the ids of a job of the page
-    ANTI_ENTROPY_OFFERING,  // the same, for somebody who has others
-    ANTI_ENTROPY_SENDING,   // records that somebody lacks
-    ANTI_ENTROPY_COMPARING, // the ids of a job that somebody asks about
-    ANTI_ENTROPY_CHECKING,  // what of an offer is here
+enum anti_entropy_scan_mode {
+    ANTI_ENTROPY_NAMING,    // listing the next job names
+    ANTI_ENTROPY_READING,   // reading the digests of a job in the page
+    ANTI_ENTROPY_OFFERING,  // reading a job's record ids to offer them to a peer
+    ANTI_ENTROPY_SENDING,   // reading records that a peer is missing
+    ANTI_ENTROPY_COMPARING, // reading a job's digests to answer a COMPARE
+    ANTI_ENTROPY_CHECKING,  // checking which offered records we already have
 };
 
-struct anti_entropy_look { // at this disk
-    enum anti_entropy_look_mode mode;
+struct anti_entropy_scan { // a local disk query in progress
+    enum anti_entropy_scan_mode mode;
     uint64_t query;
     struct node_id peer;
-    uint64_t number; // of the peer's message, or of the page
-    uint16_t index;  // of the job
+    uint64_t number; // number of the peer's message, or of our page
+    uint16_t index;  // position of the job in the page
     uint8_t digest[MESSAGE_DIGEST_SIZE];
-    struct bytes *held; // owned, and what they point to; SENDING: until there is enough for a message
+    struct bytes *held; // records batched for the next message; array and contents are owned
     size_t held_count, held_capacity, held_size;
 };
 
-struct anti_entropy_question { // somebody else's comparison, being answered
+struct anti_entropy_request { // a peer's COMPARE request that is being answered
     struct node_id from;
     size_t reading;
     struct message_compared *compared; // owned
 };
 
 struct anti_entropy {
-    bool is_wanted;    // a walk
-    uint64_t start_ms; // monotonic: not before
-    uint64_t again_ms;
-    uint64_t serial; // of changes
+    bool is_wanted;    // a walk has been requested
+    uint64_t start_ms; // earliest monotonic time for the next walk
+    uint64_t retry_ms;
+    uint64_t serial; // change counter
     bool is_walking, is_unsettled;
     struct anti_entropy_page page;
     struct anti_entropy_settled settled;
-    struct anti_entropy_look *looks; // owned
-    size_t look_count, look_capacity;
-    struct anti_entropy_question *questions; // owned
-    size_t question_count, question_capacity;
-    uint64_t number; // of the last page
+    struct anti_entropy_scan *scans; // owned
+    size_t scan_count, scan_capacity;
+    struct anti_entropy_request *requests; // owned
+    size_t request_count, request_capacity;
+    uint64_t number; // number of the latest page
 };
 
 void anti_entropy_deinit(struct anti_entropy *anti_entropy);
 
-// This node came, went or began anew: what it kept, and what was written about by it, is looked at again.
+// Schedules a new sync of the jobs that involve `node`, after it joined, left or restarted.
 void anti_entropy_changed(struct ledger *ledger, const struct node_id *node);
-// The same of everything.
+// Schedules a new sync of all jobs.
 void anti_entropy_forget(struct ledger *ledger);
-// The keepers of some job may be others now.
-void anti_entropy_look_again(struct ledger *ledger);
-// A record about this job was handed to these, which may keep it for a moment only.
+// Schedules a walk because the replicas of some job may have changed.
+void anti_entropy_recheck(struct ledger *ledger);
+// Records the replicas that were sent a record of this job, so that it is synced again if they change.
 void anti_entropy_written(struct ledger *ledger, const char *name, const struct owner_rank *rank);
-// The node told a record about this job that it had signed. If it does not keep the job, or has left, it may
-// go before it has told anybody else, and nobody would look there.
-void anti_entropy_told(struct ledger *ledger, const char *name, const struct node_id *signer);
+// Records that `signer` sent us its own record of this job. If the signer is not a replica or has left, we
+// may hold the only reachable copy, so the job is synced again.
+void anti_entropy_received(struct ledger *ledger, const char *name, const struct node_id *signer);
 
-void anti_entropy_tick(struct ledger *ledger); // each second
-// This node is about to go. True: others have all that it keeps, as far as it knows; else it makes haste.
-bool anti_entropy_are_made(struct ledger *ledger);
-// What this disk says. False: the query is somebody else's.
+void anti_entropy_tick(struct ledger *ledger); // call once per second
+// Returns true if peers have copies of all our records, so this node can leave. Otherwise speeds up the sync.
+bool anti_entropy_is_synced(struct ledger *ledger);
+// Handles a row from a disk query. Returns false if the query belongs to another module.
 bool anti_entropy_row(struct ledger *ledger, uint64_t query, const struct event_row *row);
 bool anti_entropy_rows_done(struct ledger *ledger, uint64_t query, bool more);
 
-// Messages COMPARE, COMPARED, OFFER and LACK; false: malformed.
-bool anti_entropy_asked(struct ledger *ledger, const struct node_id *from, struct bytes body);
-bool anti_entropy_compared(struct ledger *ledger, const struct node_id *from, struct bytes body);
-bool anti_entropy_offered(struct ledger *ledger, const struct node_id *from, struct bytes body);
-bool anti_entropy_lacked(struct ledger *ledger, const struct node_id *from, struct bytes body);
+// Handlers for COMPARE, COMPARED, OFFER and LACK. Each returns false if the message is malformed.
+bool anti_entropy_on_compare(struct ledger *ledger, const struct node_id *from, struct bytes body);
+bool anti_entropy_on_compared(struct ledger *ledger, const struct node_id *from, struct bytes body);
+bool anti_entropy_on_offer(struct ledger *ledger, const struct node_id *from, struct bytes body);
+bool anti_entropy_on_lack(struct ledger *ledger, const struct node_id *from, struct bytes body);
 
-// --- for the files anti_entropy*.c ---
+// --- internal to anti_entropy*.c ---
 
-// Numbers the query, asks this disk, and remembers what for.
-void anti_entropy_begin(struct ledger *ledger, const struct anti_entropy_look *shape,
+// Assigns an id to the disk query, submits it, and stores a copy of `shape` to handle its rows.
+void anti_entropy_begin(struct ledger *ledger, const struct anti_entropy_scan *shape,
                         struct effect_query *query);
-// IDS or DIGESTS of what two nodes compare of a job; borrows the name. from_ms: as the other named it; 0: it
-// is for this node to say.
+// Builds an IDS or DIGESTS query over the part of a job's history that is compared; borrows `name`. `from_ms`
+// is the start chosen by the peer, or 0 to use our own retention.
 struct effect_query anti_entropy_query(const struct ledger *ledger, enum effect_query_kind kind,
                                        const char *name, int64_t from_ms, int64_t moment_ms);
-// What it says for somebody who asked: COMPARING and CHECKING.
-void anti_entropy_answer_row(struct ledger *ledger, const struct anti_entropy_look *look,
+// Handle disk rows for a peer's request (modes COMPARING and CHECKING).
+void anti_entropy_answer_row(struct ledger *ledger, const struct anti_entropy_scan *scan,
                              const struct event_row *row);
-void anti_entropy_answer_done(struct ledger *ledger, const struct anti_entropy_look *look);
-bool anti_entropy_is_each(const struct ledger *ledger, const char *name); // every node writes about the job
-void anti_entropy_look_deinit(struct anti_entropy_look *look);
-void anti_entropy_page_clear(struct anti_entropy_page *page); // keeps its memory for the next
+void anti_entropy_answer_done(struct ledger *ledger, const struct anti_entropy_scan *scan);
+bool anti_entropy_is_per_node(const struct ledger *ledger, const char *name); // true for a per-node job
+void anti_entropy_scan_deinit(struct anti_entropy_scan *scan);
+void anti_entropy_page_clear(struct anti_entropy_page *page); // keeps the memory for reuse
 
 #endif

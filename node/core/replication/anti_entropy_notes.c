@@ -13,11 +13,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-void anti_entropy_look_deinit(struct anti_entropy_look *look)
+void anti_entropy_scan_deinit(struct anti_entropy_scan *scan)
 {
-    for (size_t i = 0; i < look->held_count; i++)
-        free((void *)(uintptr_t)look->held[i].data);
-    free(look->held);
+    for (size_t i = 0; i < scan->held_count; i++)
+        free((void *)(uintptr_t)scan->held[i].data);
+    free(scan->held);
 }
 
 void anti_entropy_page_clear(struct anti_entropy_page *page)
@@ -33,31 +33,32 @@ void anti_entropy_deinit(struct anti_entropy *anti_entropy)
     anti_entropy_page_clear(&anti_entropy->page);
     free(anti_entropy->page.jobs);
     free(anti_entropy->page.peers);
-    for (size_t i = 0; i < anti_entropy->look_count; i++)
-        anti_entropy_look_deinit(&anti_entropy->looks[i]);
-    free(anti_entropy->looks);
-    for (size_t i = 0; i < anti_entropy->question_count; i++)
-        free(anti_entropy->questions[i].compared);
-    free(anti_entropy->questions);
+    for (size_t i = 0; i < anti_entropy->scan_count; i++)
+        anti_entropy_scan_deinit(&anti_entropy->scans[i]);
+    free(anti_entropy->scans);
+    for (size_t i = 0; i < anti_entropy->request_count; i++)
+        free(anti_entropy->requests[i].compared);
+    free(anti_entropy->requests);
     anti_entropy_settled_deinit(&anti_entropy->settled);
     *anti_entropy = (struct anti_entropy){0};
 }
 
-void anti_entropy_begin(struct ledger *ledger, const struct anti_entropy_look *shape,
+void anti_entropy_begin(struct ledger *ledger, const struct anti_entropy_scan *shape,
                         struct effect_query *query)
 {
-    struct anti_entropy *copies = &ledger->anti_entropy;
-    struct anti_entropy_look *look = APPEND(copies->looks, copies->look_count, copies->look_capacity);
-    *look = *shape;
-    look->query = query->query = query_id_new(ledger->self, QUERY_ANTI_ENTROPY);
+    struct anti_entropy *state = &ledger->anti_entropy;
+    struct anti_entropy_scan *scan = APPEND(state->scans, state->scan_count, state->scan_capacity);
+    *scan = *shape;
+    scan->query = query->query = query_id_new(ledger->self, QUERY_ANTI_ENTROPY);
     outbox_query(&ledger->self->outbox, query);
 }
 
-// What one node has dropped already and another not yet is no difference.
+// Restricts the query to the range that both nodes retain, so that pruning at different times is not a
+// difference.
 struct effect_query anti_entropy_query(const struct ledger *ledger, enum effect_query_kind kind,
                                        const char *name, int64_t from_ms, int64_t moment_ms)
 {
-    struct jobs_history history = jobs_history(ledger->jobs, name);
+    struct jobs_retention history = jobs_retention(ledger->jobs, name);
     return (struct effect_query){.kind = kind,
                                  .job = name,
                                  .since_ms = MAX_OF(history.since_ms, from_ms),
@@ -66,43 +67,43 @@ struct effect_query anti_entropy_query(const struct ledger *ledger, enum effect_
                                  .limit = ANTI_ENTROPY_ITEM_COUNT_MAX};
 }
 
-// --- what is settled ---
+// --- invalidating sync state ---
 
-bool anti_entropy_is_each(const struct ledger *ledger, const char *name)
+bool anti_entropy_is_per_node(const struct ledger *ledger, const char *name)
 {
     const struct job *job = jobs_find(ledger->jobs, name);
     return job && job->spec.is_per_node;
 }
 
-// In a large fleet not all at once: all that have something to tell tell it to the same few.
+// Returns a random delay that grows with the fleet size, because many nodes sync with the same few replicas.
 static uint64_t delay_ms(struct ledger *ledger)
 {
     size_t live = members_live_count(gossip_members(ledger->fleet->gossip));
     return ANTI_ENTROPY_SETTLE_MS + random_below(&ledger->self->random, live * ANTI_ENTROPY_SPREAD_MS + 1);
 }
 
-void anti_entropy_look_again(struct ledger *ledger)
+void anti_entropy_recheck(struct ledger *ledger)
 {
-    struct anti_entropy *copies = &ledger->anti_entropy;
+    struct anti_entropy *state = &ledger->anti_entropy;
     uint64_t start_ms =
         ledger->self->now_ms + (ledger->fleet->gossip ? delay_ms(ledger) : ANTI_ENTROPY_SETTLE_MS);
-    copies->start_ms = copies->is_wanted ? MIN_OF(copies->start_ms, start_ms) : start_ms;
-    copies->is_wanted = true;
-    copies->again_ms = ANTI_ENTROPY_AGAIN_MS;
+    state->start_ms = state->is_wanted ? MIN_OF(state->start_ms, start_ms) : start_ms;
+    state->is_wanted = true;
+    state->retry_ms = ANTI_ENTROPY_RETRY_MS;
 }
 
 void anti_entropy_forget(struct ledger *ledger)
 {
     ledger->anti_entropy.serial++;
     ledger->anti_entropy.settled.count = 0;
-    anti_entropy_look_again(ledger);
+    anti_entropy_recheck(ledger);
 }
 
 void anti_entropy_changed(struct ledger *ledger, const struct node_id *node)
 {
     ledger->anti_entropy.serial++;
     anti_entropy_settled_forget_node(&ledger->anti_entropy.settled, &ledger->self->id, node);
-    anti_entropy_look_again(ledger);
+    anti_entropy_recheck(ledger);
 }
 
 static const struct anti_entropy_job *find_job(const struct anti_entropy_page *page, const char *name)
@@ -115,26 +116,27 @@ static const struct anti_entropy_job *find_job(const struct anti_entropy_page *p
 
 void anti_entropy_written(struct ledger *ledger, const char *name, const struct owner_rank *rank)
 {
-    struct anti_entropy *copies = &ledger->anti_entropy;
+    struct anti_entropy *state = &ledger->anti_entropy;
     const struct anti_entropy_settled_keepers keepers =
-        anti_entropy_settled_keepers_of(rank, anti_entropy_is_each(ledger, name));
-    const struct anti_entropy_job *job = find_job(&copies->page, name);
+        anti_entropy_settled_keepers_of(rank, anti_entropy_is_per_node(ledger, name));
+    const struct anti_entropy_job *job = find_job(&state->page, name);
     bool is_compared = job && !anti_entropy_settled_equal(&job->keys, &keepers);
-    copies->serial += is_compared; // that page settles nothing
-    if (anti_entropy_settled_forget_others(&copies->settled, name, &keepers) || is_compared)
-        anti_entropy_look_again(ledger);
+    state->serial += is_compared; // stops the current page from marking jobs as synced
+    if (anti_entropy_settled_forget_others(&state->settled, name, &keepers) || is_compared)
+        anti_entropy_recheck(ledger);
 }
 
-void anti_entropy_told(struct ledger *ledger, const char *name, const struct node_id *signer)
+void anti_entropy_received(struct ledger *ledger, const char *name, const struct node_id *signer)
 {
-    if (fleet_is_gone(ledger->fleet, signer)) { // its going was looked after before this came
-        anti_entropy_written(ledger, name, &(struct owner_rank){0}); // as if handed to no keeper
+    if (fleet_is_gone(ledger->fleet, signer)) { // its departure was handled before this record arrived
+        // Treat the record as not replicated at all
+        anti_entropy_written(ledger, name, &(struct owner_rank){0});
         return;
     }
-    struct anti_entropy *copies = &ledger->anti_entropy;
-    const struct anti_entropy_job *job = find_job(&copies->page, name);
+    struct anti_entropy *state = &ledger->anti_entropy;
+    const struct anti_entropy_job *job = find_job(&state->page, name);
     bool is_compared = job && !anti_entropy_settled_is_keeper(&job->keys, signer);
-    copies->serial += is_compared;
-    if (anti_entropy_settled_forget_of_other(&copies->settled, name, signer) || is_compared)
-        anti_entropy_look_again(ledger);
+    state->serial += is_compared;
+    if (anti_entropy_settled_forget_of_other(&state->settled, name, signer) || is_compared)
+        anti_entropy_recheck(ledger);
 }

@@ -9,106 +9,107 @@
 #include <stdlib.h>
 #include <string.h>
 
-static struct anti_entropy_question *find_question(struct ledger *ledger, const struct node_id *from)
+static struct anti_entropy_request *find_request(struct ledger *ledger, const struct node_id *from)
 {
-    return FIND_BY(ledger->anti_entropy.questions, ledger->anti_entropy.question_count, from, from);
+    return FIND_BY(ledger->anti_entropy.requests, ledger->anti_entropy.request_count, from, from);
 }
 
-// While one question of a node is being answered, its next one is not: it asks again.
-static void ask_disk(struct ledger *ledger, const struct node_id *from, const struct message_compare *compare)
+// Starts the disk queries for a COMPARE request. A second concurrent request is dropped; the peer will retry.
+static void query_disk(struct ledger *ledger, const struct node_id *from,
+                       const struct message_compare *compare)
 {
-    struct anti_entropy *copies = &ledger->anti_entropy;
-    if (find_question(ledger, from))
+    struct anti_entropy *state = &ledger->anti_entropy;
+    if (find_request(ledger, from))
         return;
     struct message_compared *compared = base_alloc(1, sizeof *compared);
     compared->number = compare->number;
-    *APPEND(copies->questions, copies->question_count, copies->question_capacity) =
-        (struct anti_entropy_question){.from = *from, .reading = compare->count, .compared = compared};
+    *APPEND(state->requests, state->request_count, state->request_capacity) =
+        (struct anti_entropy_request){.from = *from, .reading = compare->count, .compared = compared};
     for (size_t i = 0; i < compare->count; i++) {
         const struct message_compare_job *job = &compare->jobs[i];
-        struct anti_entropy_look look = {
+        struct anti_entropy_scan scan = {
             .mode = ANTI_ENTROPY_COMPARING, .peer = *from, .number = compare->number, .index = job->index};
         struct effect_query query =
             anti_entropy_query(ledger, EFFECT_QUERY_DIGESTS, job->job, job->from_ms, compare->moment_ms);
-        memcpy(look.digest, job->digest, sizeof look.digest);
-        anti_entropy_begin(ledger, &look, &query);
+        memcpy(scan.digest, job->digest, sizeof scan.digest);
+        anti_entropy_begin(ledger, &scan, &query);
     }
 }
 
-bool anti_entropy_asked(struct ledger *ledger, const struct node_id *from, struct bytes body)
+bool anti_entropy_on_compare(struct ledger *ledger, const struct node_id *from, struct bytes body)
 {
     CLEANUP(arena_deinit) struct arena arena = {0};
     struct message_compare compare;
     bool is_well_formed = message_compare_decode(body, &arena, &compare) == 0;
     if (is_well_formed && compare.count)
-        ask_disk(ledger, from, &compare);
+        query_disk(ledger, from, &compare);
     return is_well_formed;
 }
 
 static size_t count_checks(const struct ledger *ledger, const struct node_id *from)
 {
     size_t count = 0;
-    for (size_t i = 0; i < ledger->anti_entropy.look_count; i++)
-        count += ledger->anti_entropy.looks[i].mode == ANTI_ENTROPY_CHECKING &&
-                 node_id_equal(&ledger->anti_entropy.looks[i].peer, from);
+    for (size_t i = 0; i < ledger->anti_entropy.scan_count; i++)
+        count += ledger->anti_entropy.scans[i].mode == ANTI_ENTROPY_CHECKING &&
+                 node_id_equal(&ledger->anti_entropy.scans[i].peer, from);
     return count;
 }
 
-// A disk that takes nothing lacks nothing: who offers asks again. But for a copy of this node, which may be
-// erased before that, and can tell nobody else.
-bool anti_entropy_offered(struct ledger *ledger, const struct node_id *from, struct bytes body)
+// Offers are ignored while our disk is full or failed; the peer will retry. Offers from a clone of this node
+// are still handled, because the clone may be erased soon and cannot sync with any other node.
+bool anti_entropy_on_offer(struct ledger *ledger, const struct node_id *from, struct bytes body)
 {
     struct message_offer offer;
     if (message_offer_decode(body, &offer))
         return false;
     if ((ledger->self->storage != EVENT_STORAGE_OK && !node_id_equal(from, &ledger->self->id)) ||
-        count_checks(ledger, from) >= ANTI_ENTROPY_LOOK_COUNT_MAX)
+        count_checks(ledger, from) >= ANTI_ENTROPY_SCAN_COUNT_MAX)
         return true;
-    const struct anti_entropy_look look = {
+    const struct anti_entropy_scan scan = {
         .mode = ANTI_ENTROPY_CHECKING, .peer = *from, .number = offer.number};
     struct effect_query query = {
         .kind = EFFECT_QUERY_MISSING, .job = "", .ids = bytes_of(offer.ids, offer.count * HASH_SIZE)};
-    anti_entropy_begin(ledger, &look, &query);
+    anti_entropy_begin(ledger, &scan, &query);
     return true;
 }
 
-static void send_lacking(struct ledger *ledger, const struct anti_entropy_look *look, struct bytes missing)
+static void send_missing(struct ledger *ledger, const struct anti_entropy_scan *scan, struct bytes missing)
 {
     CLEANUP(buffer_deinit) struct buffer body = {0};
     const struct message_offer lack = {
-        .number = look->number, .ids = (const struct hash *)missing.data, .count = missing.size / HASH_SIZE};
+        .number = scan->number, .ids = (const struct hash *)missing.data, .count = missing.size / HASH_SIZE};
     message_offer_encode(&lack, &body);
-    (void)links_send(ledger->net, &look->peer, MESSAGE_LACK, buffer_view(&body));
+    (void)links_send(ledger->net, &scan->peer, MESSAGE_MISSING, buffer_view(&body));
 }
 
-void anti_entropy_answer_row(struct ledger *ledger, const struct anti_entropy_look *look,
+void anti_entropy_answer_row(struct ledger *ledger, const struct anti_entropy_scan *scan,
                              const struct event_row *row)
 {
-    if (look->mode == ANTI_ENTROPY_CHECKING) {
-        send_lacking(ledger, look, row->is.list);
+    if (scan->mode == ANTI_ENTROPY_CHECKING) {
+        send_missing(ledger, scan, row->is.list);
         return;
     }
-    struct message_compared *compared = find_question(ledger, &look->peer)->compared;
+    struct message_compared *compared = find_request(ledger, &scan->peer)->compared;
     struct message_compared_job *job = &compared->differing[compared->count];
     uint8_t digest[MESSAGE_DIGEST_SIZE];
     assert(row->is.list.size == sizeof job->windows);
     memcpy(&job->windows, row->is.list.data, sizeof job->windows);
     message_digest(bytes_of(job->windows.digests, sizeof job->windows.digests), digest);
-    job->index = look->index;
-    compared->count += memcmp(digest, look->digest, sizeof digest) != 0;
+    job->index = scan->index;
+    compared->count += memcmp(digest, scan->digest, sizeof digest) != 0;
 }
 
-void anti_entropy_answer_done(struct ledger *ledger, const struct anti_entropy_look *look)
+void anti_entropy_answer_done(struct ledger *ledger, const struct anti_entropy_scan *scan)
 {
-    if (look->mode == ANTI_ENTROPY_CHECKING)
+    if (scan->mode == ANTI_ENTROPY_CHECKING)
         return;
-    struct anti_entropy_question *question = find_question(ledger, &look->peer);
-    assert(question && question->reading > 0 && question->compared);
-    if (--question->reading)
+    struct anti_entropy_request *request = find_request(ledger, &scan->peer);
+    assert(request && request->reading > 0 && request->compared);
+    if (--request->reading)
         return;
     CLEANUP(buffer_deinit) struct buffer body = {0};
-    message_compared_encode(question->compared, &body);
-    (void)links_send(ledger->net, &question->from, MESSAGE_COMPARED, buffer_view(&body));
-    free(question->compared);
-    *question = ledger->anti_entropy.questions[--ledger->anti_entropy.question_count];
+    message_compared_encode(request->compared, &body);
+    (void)links_send(ledger->net, &request->from, MESSAGE_COMPARED, buffer_view(&body));
+    free(request->compared);
+    *request = ledger->anti_entropy.requests[--ledger->anti_entropy.request_count];
 }

@@ -34,9 +34,9 @@ static int compare_keys(const void *a, const void *b)
 }
 
 struct anti_entropy_settled_keepers anti_entropy_settled_keepers_of(const struct owner_rank *rank,
-                                                                    bool is_each)
+                                                                    bool is_per_node)
 {
-    struct anti_entropy_settled_keepers keepers = {.is_each = is_each};
+    struct anti_entropy_settled_keepers keepers = {.is_per_node = is_per_node};
     for (size_t i = 0; i < rank->count; i++)
         keepers.keys[i] = node_key(&rank->nodes[i]);
     qsort(keepers.keys, COUNT_OF(keepers.keys), sizeof keepers.keys[0], compare_keys);
@@ -46,7 +46,7 @@ struct anti_entropy_settled_keepers anti_entropy_settled_keepers_of(const struct
 bool anti_entropy_settled_equal(const struct anti_entropy_settled_keepers *a,
                                 const struct anti_entropy_settled_keepers *b)
 {
-    return memcmp(a->keys, b->keys, sizeof a->keys) == 0 && a->is_each == b->is_each;
+    return memcmp(a->keys, b->keys, sizeof a->keys) == 0 && a->is_per_node == b->is_per_node;
 }
 
 static bool has_key(const struct anti_entropy_settled_keepers *keepers, uint32_t key)
@@ -60,7 +60,7 @@ static bool has_key(const struct anti_entropy_settled_keepers *keepers, uint32_t
 bool anti_entropy_settled_is_keeper(const struct anti_entropy_settled_keepers *keepers,
                                     const struct node_id *node)
 {
-    return keepers->is_each || has_key(keepers, node_key(node));
+    return keepers->is_per_node || has_key(keepers, node_key(node));
 }
 
 static int compare_names(const void *element, const void *key)
@@ -122,8 +122,9 @@ void anti_entropy_settled_forget_node(struct anti_entropy_settled *settled, cons
     size_t kept = 0;
     for (size_t i = 0; i < settled->count; i++) {
         const struct anti_entropy_settled_job job = settled->items[i];
-        bool is_touched = has_key(&job.keepers, other) || (job.keepers.is_each && has_key(&job.keepers, own));
-        if (!is_touched)
+        bool is_affected =
+            has_key(&job.keepers, other) || (job.keepers.is_per_node && has_key(&job.keepers, own));
+        if (!is_affected)
             settled->items[kept++] = job;
     }
     settled->count = kept;

@@ -1,16 +1,16 @@
-// anti_entropy_settled.h - the jobs of which no keeper lacks anything, as far as this node knows.
+// anti_entropy_settled.h - the set of jobs whose replicas are known to have all of our records.
 //
-// A job counts as settled under the keepers it had then; under others it has to be compared again. Names and
-// nodes are told apart by a few bytes of their hashes: 24 bytes a job. That two are mixed up, at worst,
-// delays a comparison until the next change.
+// A job is in sync only for the replicas that it had at the time; if they change, it must be compared again.
+// Names and nodes are stored as short hashes, 24 bytes per job. A collision at worst delays a comparison
+// until the next change.
 #ifndef NODE_CORE_REPLICATION_ANTI_ENTROPY_SETTLED_H
 #define NODE_CORE_REPLICATION_ANTI_ENTROPY_SETTLED_H
 
 #include "node/core/job/owner.h"
 
-struct anti_entropy_settled_keepers {  // of a job, this node too
-    uint32_t keys[OWNER_KEEPER_COUNT]; // ascending; 0: none
-    bool is_each;                      // every node writes about it
+struct anti_entropy_settled_keepers {  // a job's replicas, which may include this node
+    uint32_t keys[OWNER_KEEPER_COUNT]; // node id prefixes in ascending order; 0 for an unused slot
+    bool is_per_node;                  // per-node job: every node writes records of it
 };
 
 struct anti_entropy_settled_job {
@@ -19,33 +19,34 @@ struct anti_entropy_settled_job {
 };
 
 struct anti_entropy_settled {
-    struct anti_entropy_settled_job *items; // owned, by name
+    struct anti_entropy_settled_job *items; // owned, sorted by name_key
     size_t count, capacity;
 };
 
 void anti_entropy_settled_deinit(struct anti_entropy_settled *settled);
 
 struct anti_entropy_settled_keepers anti_entropy_settled_keepers_of(const struct owner_rank *rank,
-                                                                    bool is_each);
+                                                                    bool is_per_node);
 bool anti_entropy_settled_equal(const struct anti_entropy_settled_keepers *a,
                                 const struct anti_entropy_settled_keepers *b);
-// Is the node one of them? Of a job that each node sees to itself all are.
+// Returns true if the node is one of these replicas. For a per-node job, every node is.
 bool anti_entropy_settled_is_keeper(const struct anti_entropy_settled_keepers *keepers,
                                     const struct node_id *node);
 
-// Under these keepers?
+// Returns true if the job is marked as in sync with exactly these replicas.
 bool anti_entropy_settled_has(const struct anti_entropy_settled *settled, const char *job,
                               const struct anti_entropy_settled_keepers *keepers);
 void anti_entropy_settled_add(struct anti_entropy_settled *settled, const char *job,
                               const struct anti_entropy_settled_keepers *keepers);
-// Forgets the job unless it was settled under these. False: it was not settled under others.
+// Removes the job if it was synced with a different set of replicas. Returns true if it was removed.
 bool anti_entropy_settled_forget_others(struct anti_entropy_settled *settled, const char *job,
                                         const struct anti_entropy_settled_keepers *keepers);
-// Forgets the job unless the node is one of those it was settled under. False: nothing was forgotten.
+// Removes the job if `node` is not one of the replicas that it was synced with. Returns true if it was
+// removed.
 bool anti_entropy_settled_forget_of_other(struct anti_entropy_settled *settled, const char *job,
                                           const struct node_id *node);
-// Forgets the jobs that the node keeps; and of those that each node sees to itself, the ones that this node
-// keeps: it alone may have what the other has not told the rest.
+// Removes the jobs that `node` replicates. Also removes the per-node jobs that `self` replicates, because we
+// may hold the only copy of a record from `node`.
 void anti_entropy_settled_forget_node(struct anti_entropy_settled *settled, const struct node_id *self,
                                       const struct node_id *node);
 

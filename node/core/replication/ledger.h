@@ -1,12 +1,12 @@
-// ledger.h - what this node writes about due times, and how it comes to the other nodes that keep it.
+// ledger.h - the ledger (signed run history): groups the modules that write and replicate it.
 //
-//   ledger_writer  gathers what is to be written in this step
-//   replication    offers each new record to the keepers of its jobs until they have it
-//   provisional    remembers what other nodes hold back to write it in one piece
-//   anti_entropy   finds out what a keeper lacks of what is old, and sends that
-//   retention      drops what is too old
+//   ledger_writer  collects the items to write in the current step
+//   replication    sends each new record to its jobs' replicas until they acknowledge it
+//   provisional    remembers results that other nodes are still coalescing
+//   anti_entropy   finds and sends older records that a replica is missing
+//   retention      prunes old history
 //
-// What is known from the ledger, be it written here or told, is in ledger/known.h.
+// The in-memory view of local and received records is in ledger/known.h.
 #ifndef NODE_CORE_REPLICATION_LEDGER_H
 #define NODE_CORE_REPLICATION_LEDGER_H
 

@@ -18,7 +18,7 @@ static void result_free(struct ledger_result *result)
     free((uint32_t *)(uintptr_t)result->took_ms);
 }
 
-static void empty(struct ledger_writer *writer)
+static void reset_items(struct ledger_writer *writer)
 {
     for (size_t i = 0; i < writer->result_count; i++)
         result_free(&writer->results[i]);
@@ -29,7 +29,7 @@ static void empty(struct ledger_writer *writer)
 
 void ledger_writer_deinit(struct ledger_writer *writer)
 {
-    empty(writer);
+    reset_items(writer);
     free(writer->claims);
     free(writer->results);
     free(writer->verdicts);
@@ -37,48 +37,49 @@ void ledger_writer_deinit(struct ledger_writer *writer)
     *writer = (struct ledger_writer){0};
 }
 
-// What a flood took, half a megabyte, is not kept.
+// Frees the arrays after a burst, when they can reach half a megabyte; otherwise keeps them for reuse.
 void ledger_writer_clear(struct ledger_writer *writer)
 {
     size_t count = writer->claim_count + writer->result_count + writer->verdict_count + writer->cursor_count;
     if (count > LIMIT_LEDGER_ITEM_COUNT_MAX)
         ledger_writer_deinit(writer);
     else
-        empty(writer);
+        reset_items(writer);
 }
 
 void ledger_writer_claim(struct ledger *ledger, struct job *job, const struct ledger_claim *claim)
 {
     assert(claim->count > 0 && claim->attempt > 0 && claim->epoch.number > 0);
-    assert(node_id_equal(&claim->epoch.node, &ledger->self->id)); // who claims does so under its own epoch
+    assert(node_id_equal(&claim->epoch.node, &ledger->self->id)); // a node claims only under its own epoch
     *APPEND(ledger->writer.claims, ledger->writer.claim_count, ledger->writer.claim_capacity) = *claim;
-    known_claim(&job->known, claim);
+    known_claim(&job->attempts, claim);
 }
 
-void ledger_writer_note_result(struct job *job, const struct ledger_result *result,
-                               const struct node_id *signer)
+void ledger_writer_apply_result(struct job *job, const struct ledger_result *result,
+                                const struct node_id *signer)
 {
-    known_result(&job->known, result, signer);
-    bool is_part = jobs_is_part(job, &result->occurrence.target);
-    bool tells_length = result->status == LEDGER_OK && !jobs_is_whole(job, &result->occurrence.target);
-    if (job->streak && !is_part)
+    known_result(&job->attempts, result, signer);
+    bool is_task = jobs_is_task(job, &result->occurrence.target);
+    bool has_duration = result->status == LEDGER_OK && !jobs_is_fanout(job, &result->occurrence.target);
+    if (job->streak && !is_task)
         streak_result(job->streak, result);
     int64_t at_ms = result->status == LEDGER_DENIED ? result->ended_ms : result->started_ms;
-    if (!is_part)
-        jobs_note_last(&job->outcomes.last, result->status,
-                       result->occurrence.due_ms ? result->occurrence.due_ms : at_ms);
-    for (uint32_t i = 0; tells_length && i < result->count; i++) {
+    if (!is_task)
+        jobs_update_last(&job->outcomes.last, result->status,
+                         result->occurrence.due_ms ? result->occurrence.due_ms : at_ms);
+    for (uint32_t i = 0; has_duration && i < result->count; i++) {
         int64_t ended_ms = ledger_result_ended_ms(result, i);
         int64_t took_ms =
             ended_ms - ledger_result_started_ms(result, i) - (i ? 0 : (int64_t)result->usage.frozen_ms);
-        estimate_learn(&job->outcomes.estimate, (uint64_t)MAX_OF(took_ms, 0), ended_ms);
+        estimate_add(&job->outcomes.estimate, (uint64_t)MAX_OF(took_ms, 0), ended_ms);
     }
 }
 
-// For a whole no command ran; its parts are counted where they end.
+// Counts a result in the metrics. A fan-out run executes no command; its tasks are counted by their
+// executors.
 static void count_result(struct ledger *ledger, const struct ledger_result *result)
 {
-    if (!jobs_is_whole(jobs_find(ledger->jobs, result->occurrence.job), &result->occurrence.target))
+    if (!jobs_is_fanout(jobs_find(ledger->jobs, result->occurrence.job), &result->occurrence.target))
         *meter_outcome(&ledger->self->meter, result->status, result->reason) += result->count;
 }
 
@@ -88,8 +89,9 @@ void ledger_writer_write_result(struct ledger *ledger, const struct ledger_resul
     count_result(ledger, result);
     struct ledger_result *kept =
         APPEND(ledger->writer.results, ledger->writer.result_count, ledger->writer.result_capacity);
-    // It was started when the clock was ahead, and ended when time had fallen back.
-    ledger->self->clock.holds_unborn |= result->occurrence.due_ms > ledger->self->wall_ms + CLOCK_BACK_MS;
+    // A due time in the future means that the run started while the clock was ahead, and the clock has since
+    // gone back.
+    ledger->self->clock.has_future |= result->occurrence.due_ms > ledger->self->wall_ms + CLOCK_BACK_MS;
     *kept = *result;
     kept->reason = base_copy_text(result->reason);
     if (result->count <= 1)
@@ -108,20 +110,20 @@ void ledger_writer_write_verdict(struct ledger *ledger, const struct ledger_verd
     kept->reason = base_copy_text(verdict->reason);
 }
 
-void ledger_writer_note_verdict(struct job *job, const struct ledger_verdict *verdict)
+void ledger_writer_apply_skip(struct job *job, const struct ledger_verdict *verdict)
 {
-    known_verdict(&job->known, verdict);
-    if (jobs_is_part(job, &verdict->occurrence.target))
+    known_verdict(&job->attempts, verdict);
+    if (jobs_is_task(job, &verdict->occurrence.target))
         return;
     if (job->streak)
         streak_verdict(job->streak, verdict);
-    jobs_note_last(&job->outcomes.last, verdict->status,
-                   verdict->last_due_ms ? verdict->last_due_ms : verdict->at_ms);
+    jobs_update_last(&job->outcomes.last, verdict->status,
+                     verdict->last_due_ms ? verdict->last_due_ms : verdict->at_ms);
 }
 
 void ledger_writer_cursor(struct ledger *ledger, const struct ledger_cursor *cursor)
 {
-    assert(cursor->life % 2 == 1); // others refuse what is said of a deleted job
+    assert(cursor->life % 2 == 1); // an even incarnation is a deleted job; peers would reject the cursor
     *APPEND(ledger->writer.cursors, ledger->writer.cursor_count, ledger->writer.cursor_capacity) = *cursor;
 }
 

@@ -1,9 +1,8 @@
-// ledger_writer.h - gathers what became of due times, to be written: claims, results, verdicts and cursors.
+// ledger_writer.h - collects the claims, results, skip records and cursors to write to the ledger.
 //
-// Items are gathered during one step and signed as one record per kind at its end (run/ledger_flush.h), so a
-// signature and a row on disk cost per step and not per item. A claim is noted in the job's knowledge as
-// it is written; results and verdicts are noted when they come and may be written a little later
-// (run/coalesce.h).
+// Items are collected during one step and signed as one record per kind at its end (run/ledger_flush.h), so
+// the cost of a signature and a disk row is per step, not per item. A claim is applied to the attempt table
+// when it is written. Results and skip records are applied at once but may be written later (run/coalesce.h).
 #ifndef NODE_CORE_REPLICATION_LEDGER_WRITER_H
 #define NODE_CORE_REPLICATION_LEDGER_WRITER_H
 
@@ -16,24 +15,24 @@ struct node_id;
 struct ledger_writer {
     struct ledger_claim *claims; // owned
     size_t claim_count, claim_capacity;
-    struct ledger_result *results; // owned; reasons and the times of ranges are owned copies
+    struct ledger_result *results; // owned, including each item's reason and time arrays
     size_t result_count, result_capacity;
-    struct ledger_verdict *verdicts; // owned; reasons are owned copies
+    struct ledger_verdict *verdicts; // owned, including each item's reason
     size_t verdict_count, verdict_capacity;
     struct ledger_cursor *cursors; // owned
     size_t cursor_count, cursor_capacity;
 };
 
 void ledger_writer_deinit(struct ledger_writer *writer);
-void ledger_writer_clear(struct ledger_writer *writer); // all was signed
+void ledger_writer_clear(struct ledger_writer *writer); // call after all items were signed
 
 void ledger_writer_claim(struct ledger *ledger, struct job *job, const struct ledger_claim *claim);
-// To note is to let this node know, be it of its own word or another's; to write is to let everybody know.
-// What a result or verdict points to is copied when it is written.
-void ledger_writer_note_result(struct job *job, const struct ledger_result *result,
-                               const struct node_id *signer);
+// The apply functions update a job's in-memory state from a local or remote item. The write functions queue a
+// deep copy of an item for signing and replication.
+void ledger_writer_apply_result(struct job *job, const struct ledger_result *result,
+                                const struct node_id *signer);
 void ledger_writer_write_result(struct ledger *ledger, const struct ledger_result *result);
-void ledger_writer_note_verdict(struct job *job, const struct ledger_verdict *verdict);
+void ledger_writer_apply_skip(struct job *job, const struct ledger_verdict *verdict);
 void ledger_writer_write_verdict(struct ledger *ledger, const struct ledger_verdict *verdict);
 void ledger_writer_cursor(struct ledger *ledger, const struct ledger_cursor *cursor);
 

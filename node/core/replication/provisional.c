@@ -24,7 +24,7 @@ void provisional_deinit(struct provisional *provisional)
     *provisional = (struct provisional){0};
 }
 
-void provisional_tell(struct ledger *ledger, enum envelope_kind kind, struct bytes body, const char *job)
+void provisional_send(struct ledger *ledger, enum envelope_kind kind, struct bytes body, const char *job)
 {
     struct node_id holders[REPLICATION_HOLDER_MAX];
     size_t count = replication_find_holders(ledger, &job, 1, holders);
@@ -56,7 +56,7 @@ static void write_item(struct ledger *ledger, size_t at)
                                        .signer = item->signer,
                                        .envelope = buffer_view(&item->envelope)};
     const char *job = item->occurrence.job;
-    ledger->self->clock.holds_unborn |= item->occurrence.due_ms > ledger->self->wall_ms + CLOCK_BACK_MS;
+    ledger->self->clock.has_future |= item->occurrence.due_ms > ledger->self->wall_ms + CLOCK_BACK_MS;
     const struct directory_node *signer = directory_find(&ledger->self->directory, &item->signer);
     if (!signer || !signer->is_purged) {
         outbox_write(&ledger->self->outbox, &write);
@@ -83,8 +83,8 @@ void provisional_add(struct ledger *ledger, const struct event_row *row)
     buffer_add(&item->envelope, row->envelope.data, row->envelope.size);
 }
 
-// A node that lost power right after a good end knows of its claim alone and says `lost`. What it told before
-// is then all that is left of the end.
+// Returns true if `row` replaces the provisional item. A lower status does not: a node that lost power just
+// after a successful run reports `lost`, and the provisional result is then the only record of the success.
 static bool covers(const struct event_row *row, const struct provisional_item *item)
 {
     if (row->kind != item->kind || !node_id_equal(&row->signer, &item->signer) ||

@@ -1,9 +1,9 @@
-// provisional.h - ends that their node holds back to write them as a range, known to the keepers meanwhile.
+// provisional.h - replicas' in-memory copies of results that their executor is still coalescing.
 //
-// What is held (run/coalesce.h) is not on any disk yet. If its node died now, whoever takes the job would
-// think that the run was lost and repeat it. So each end is signed alone as well and sent to the keepers,
-// which remember it and write nothing. When the range comes it is forgotten. It is written only when the
-// range may not come: its node is gone, somebody takes the job, or it stays away for too long.
+// A coalesced result (run/coalesce.h) is not on any disk yet. If its node died, the next owner would consider
+// the run lost and repeat it. So each result is also signed individually and sent to the replicas, which keep
+// it in memory until the coalesced range arrives. They write it to disk only if the range may never arrive:
+// the node is gone, the job is taken over, or PROVISIONAL_MS has passed.
 #ifndef NODE_CORE_REPLICATION_PROVISIONAL_H
 #define NODE_CORE_REPLICATION_PROVISIONAL_H
 
@@ -16,18 +16,18 @@
 struct ledger;
 
 enum {
-    PROVISIONAL_MS = 20 * 1000,   // a range comes sooner than this
-    PROVISIONAL_COUNT_MAX = 8192, // beyond it the oldest is written
+    PROVISIONAL_MS = 20 * 1000,   // how long to wait for the coalesced range
+    PROVISIONAL_COUNT_MAX = 8192, // above this count, the oldest item is written to disk
 };
 
-struct provisional_item { // one result or verdict of another node
+struct provisional_item { // one result or skip record from another node
     enum event_row_kind kind;
     struct hash id;
     struct node_id signer;
     enum ledger_status status;
     struct ledger_occurrence occurrence;
     struct buffer envelope; // owned
-    uint64_t until_ms;      // monotonic
+    uint64_t until_ms;      // monotonic time at which the item is written to disk
 };
 
 struct provisional {
@@ -37,15 +37,15 @@ struct provisional {
 
 void provisional_deinit(struct provisional *provisional);
 
-// Signs the body, a list of one item about `job`, and tells the keepers.
-void provisional_tell(struct ledger *ledger, enum envelope_kind kind, struct bytes body, const char *job);
+// Signs `body`, a list with one item about `job`, and sends it to the job's replicas.
+void provisional_send(struct ledger *ledger, enum envelope_kind kind, struct bytes body, const char *job);
 
-// Remembers a result or verdict that another node told; its signature holds.
+// Stores a provisional result or skip record from a peer. The caller has verified its signature.
 void provisional_add(struct ledger *ledger, const struct event_row *row);
-// An item is being stored: of what it speaks of as well, nothing lower need be remembered.
+// Drops the provisional items that `row`, which is being stored, covers with an equal or higher status.
 void provisional_forget(struct ledger *ledger, const struct event_row *row);
-// Writes what is remembered of the job.
+// Writes the job's provisional items to disk.
 void provisional_write_job(struct ledger *ledger, const char *job);
-void provisional_tick(struct ledger *ledger); // each second: writes what waited in vain
+void provisional_tick(struct ledger *ledger); // writes overdue items; call once per second
 
 #endif

@@ -28,10 +28,10 @@ void replication_deinit(struct replication *replication)
     *replication = (struct replication){0};
 }
 
-static void remove_item(struct replication *keep, size_t at)
+static void remove_item(struct replication *state, size_t at)
 {
-    item_free(&keep->items[at]);
-    SORTED_REMOVE(keep->items, keep->count, at);
+    item_free(&state->items[at]);
+    SORTED_REMOVE(state->items, state->count, at);
 }
 
 bool replication_add_holder(const struct ledger *ledger, const struct node_id *id,
@@ -45,8 +45,8 @@ bool replication_add_holder(const struct ledger *ledger, const struct node_id *i
     return true;
 }
 
-// Of a deleted job any nodes will do: who came late, or whose disk was put back, knows no more than that it
-// was deleted, and all have to name the same ones.
+// A deleted job is ranked without placement constraints. All nodes must pick the same replicas, and some know
+// only that the job was deleted.
 bool replication_find_keepers(struct ledger *ledger, const char *name, struct owner_rank *ret_rank)
 {
     const struct job *job = jobs_find(ledger->jobs, name);
@@ -57,12 +57,12 @@ bool replication_find_keepers(struct ledger *ledger, const char *name, struct ow
     struct table_job *row = jobs_row(ledger->jobs, name);
     if (!row)
         return false;
-    const struct job gone = {.name = name, .row = row, .life = row->life - (row->life % 2 == 0)};
-    owner_rank(ledger->jobs, &gone, NULL, 0, ret_rank);
+    const struct job deleted = {.name = name, .row = row, .life = row->life - (row->life % 2 == 0)};
+    owner_rank(ledger->jobs, &deleted, NULL, 0, ret_rank);
     return true;
 }
 
-// Of the jobs of a record that is being written; or of those somebody asks about.
+// Lists the recipients for `jobs`. If `is_written`, also reports the replicas to anti-entropy.
 static size_t find_holders(struct ledger *ledger, const char *const *jobs, size_t job_count, bool is_written,
                            struct node_id holders[REPLICATION_HOLDER_MAX])
 {
@@ -93,7 +93,7 @@ bool replication_send(struct ledger *ledger, const struct node_id *to, const str
     for (size_t at = 0; is_sent && at < count;) {
         CLEANUP(buffer_deinit) struct buffer body = {0};
         at += message_list_encode(envelopes + at, count - at, &body);
-        is_sent = links_send(ledger->net, to, MESSAGE_KEEP, buffer_view(&body));
+        is_sent = links_send(ledger->net, to, MESSAGE_STORE, buffer_view(&body));
     }
     return is_sent;
 }
@@ -103,46 +103,46 @@ static struct replication_holder *find_holder(const struct replication_item *ite
     return FIND_BY(item->holders, item->holder_count, id, id);
 }
 
-// Results are never put off: they come no faster than runs end, and who takes a job must have them before the
-// answer that says what still runs.
+// Sends a record to one recipient, or defers it if the link is congested. Results are never deferred: their
+// rate is bounded, and a new owner must receive them before our reply to its takeover.
 static void offer(struct ledger *ledger, const struct replication_item *item,
                   struct replication_holder *holder)
 {
     struct bytes envelope = buffer_view(&item->envelope);
-    holder->is_put_off = envelope.data[0] != ENVELOPE_RESULT && links_is_flooded(ledger->net, &holder->id);
-    if (!holder->is_put_off)
+    holder->is_deferred = envelope.data[0] != ENVELOPE_RESULT && links_is_congested(ledger->net, &holder->id);
+    if (!holder->is_deferred)
         (void)replication_send(ledger, &holder->id, &envelope, 1);
 }
 
-// Whoever is there hears of it, but whose disk failed is not told again before it can keep it.
+// Sends a record to its online recipients. Resends skip nodes whose disk has failed.
 static void send_item(struct ledger *ledger, struct replication_item *item)
 {
-    bool is_first = !item->patience_ms, is_said = is_first;
+    bool is_first = !item->retry_ms, is_sent = is_first;
     for (size_t i = 0; i < item->holder_count; i++) {
         const struct node_id *holder = &item->holders[i].id;
-        if (!(is_first ? fleet_is_counted(ledger->fleet, holder) : fleet_keeps(ledger->fleet, holder)))
+        if (!(is_first ? fleet_is_counted(ledger->fleet, holder) : fleet_can_store(ledger->fleet, holder)))
             continue;
         offer(ledger, item, &item->holders[i]);
-        is_said = true;
+        is_sent = true;
     }
     item->sent_ms = ledger->self->now_ms;
-    if (is_said)
-        item->patience_ms = is_first ? REPLICATION_AGAIN_MS
-                                     : MIN_OF(2 * item->patience_ms, (uint64_t)REPLICATION_AGAIN_MS_MAX);
+    if (is_sent)
+        item->retry_ms =
+            is_first ? REPLICATION_RETRY_MS : MIN_OF(2 * item->retry_ms, (uint64_t)REPLICATION_RETRY_MS_MAX);
 }
 
-// Takes over the holders of `item`.
+// Queues a record and sends it. Takes ownership of item->holders.
 static void add_item(struct ledger *ledger, const struct replication_item *item, struct bytes envelope)
 {
-    struct replication *keep = &ledger->replication;
-    if (keep->count == REPLICATION_WAITING_COUNT_MAX) {
+    struct replication *state = &ledger->replication;
+    if (state->count == REPLICATION_WAITING_COUNT_MAX) {
         size_t at = 0;
-        while (at + 1 < keep->count && keep->items[at].is_awaited)
+        while (at + 1 < state->count && state->items[at].is_awaited)
             at++;
-        remove_item(keep, at);
+        remove_item(state, at);
         anti_entropy_forget(ledger);
     }
-    struct replication_item *added = APPEND(keep->items, keep->count, keep->capacity);
+    struct replication_item *added = APPEND(state->items, state->count, state->capacity);
     *added = *item;
     buffer_add(&added->envelope, envelope.data, envelope.size);
     send_item(ledger, added);
@@ -153,7 +153,7 @@ void replication_record(struct ledger *ledger, const struct hash *id, struct byt
 {
     struct node_id holders[REPLICATION_HOLDER_MAX];
     struct replication_item item = {.id = *id, .ticket = ledger->self->outbox.ticket};
-    assert(item.ticket > 0 && job_count > 0); // it was written a moment ago, and is about something
+    assert(item.ticket > 0 && job_count > 0); // the record was just written and names a job
     item.holder_count = find_holders(ledger, jobs, job_count, true, holders);
     if (!item.holder_count && ledger->self->settled_ticket >= item.ticket)
         return;
@@ -163,10 +163,11 @@ void replication_record(struct ledger *ledger, const struct hash *id, struct byt
     add_item(ledger, &item, envelope);
 }
 
-static bool is_waited_for(const struct replication *keep, const struct hash *id, const struct node_id *holder)
+static bool is_waited_for(const struct replication *state, const struct hash *id,
+                          const struct node_id *holder)
 {
-    for (size_t i = keep->count; i-- > 0;)
-        if (hash_equal(&keep->items[i].id, id) && find_holder(&keep->items[i], holder))
+    for (size_t i = state->count; i-- > 0;)
+        if (hash_equal(&state->items[i].id, id) && find_holder(&state->items[i], holder))
             return true;
     return false;
 }
@@ -194,9 +195,9 @@ void replication_hand_over(struct ledger *ledger, const struct node_id *to)
 
 void replication_await(struct ledger *ledger, const struct hash *id)
 {
-    struct replication *keep = &ledger->replication;
-    for (size_t i = keep->count; i-- > 0 && hash_equal(&keep->items[i].id, id);)
-        keep->items[i].is_awaited = true;
+    struct replication *state = &ledger->replication;
+    for (size_t i = state->count; i-- > 0 && hash_equal(&state->items[i].id, id);)
+        state->items[i].is_awaited = true;
 }
 
 bool replication_is_stored(const struct ledger *ledger, uint64_t first_ticket, uint64_t last_ticket,
@@ -207,17 +208,17 @@ bool replication_is_stored(const struct ledger *ledger, uint64_t first_ticket, u
         return false;
     for (size_t i = 0; i < ledger->replication.count; i++) {
         const struct replication_item *item = &ledger->replication.items[i];
-        bool is_meant = item->ticket >= first_ticket && item->ticket <= last_ticket;
-        for (size_t k = 0; is_meant && k < item->holder_count; k++) {
+        bool is_in_range = item->ticket >= first_ticket && item->ticket <= last_ticket;
+        for (size_t k = 0; is_in_range && k < item->holder_count; k++) {
             *ret_awaited = item->holders[k].id;
-            if (fleet_is_counted(ledger->fleet, ret_awaited) && fleet_keeps(ledger->fleet, ret_awaited))
+            if (fleet_is_counted(ledger->fleet, ret_awaited) && fleet_can_store(ledger->fleet, ret_awaited))
                 return false;
         }
     }
     return true;
 }
 
-bool replication_waits(const struct ledger *ledger)
+bool replication_is_pending(const struct ledger *ledger)
 {
     for (size_t i = 0; i < ledger->replication.count; i++)
         for (size_t k = 0; k < ledger->replication.items[i].holder_count; k++)
@@ -226,13 +227,13 @@ bool replication_waits(const struct ledger *ledger)
     return false;
 }
 
-// What went over the link before may be lost, and who has just begun may ask about these jobs next.
+// Data sent on an earlier link may have been lost, and a node that just started may soon query these jobs.
 void replication_connected(struct ledger *ledger, const struct node_id *node)
 {
     for (size_t i = 0; i < ledger->replication.count; i++) {
         struct replication_item *item = &ledger->replication.items[i];
-        struct replication_holder anybody = {.id = *node};
-        struct replication_holder *holder = item->holder_count ? find_holder(item, node) : &anybody;
+        struct replication_holder fallback = {.id = *node};
+        struct replication_holder *holder = item->holder_count ? find_holder(item, node) : &fallback;
         if (holder)
             offer(ledger, item, holder);
     }
@@ -244,7 +245,7 @@ void replication_drained(struct ledger *ledger)
         struct replication_item *item = &ledger->replication.items[i];
         for (size_t k = 0; k < item->holder_count; k++) {
             struct replication_holder *holder = &item->holders[k];
-            if (!holder->is_put_off || !links_is_open(ledger->net, &holder->id))
+            if (!holder->is_deferred || !links_is_open(ledger->net, &holder->id))
                 continue;
             offer(ledger, item, holder);
             item->sent_ms = ledger->self->now_ms;
@@ -256,7 +257,7 @@ void replication_tick(struct ledger *ledger)
 {
     for (size_t i = 0; i < ledger->replication.count; i++) {
         struct replication_item *item = &ledger->replication.items[i];
-        if (ledger->self->now_ms - item->sent_ms >= item->patience_ms)
+        if (ledger->self->now_ms - item->sent_ms >= item->retry_ms)
             send_item(ledger, item);
     }
 }
@@ -281,34 +282,34 @@ bool replication_acknowledged(struct ledger *ledger, const struct node_id *from,
     return true;
 }
 
-// One message acknowledges all that became durable at once and came from the same node.
+// Sends one message that acknowledges all of the durable records that came from `to`.
 static void acknowledge(struct ledger *ledger, size_t first, const struct node_id *to)
 {
-    struct replication *keep = &ledger->replication;
+    struct replication *state = &ledger->replication;
     CLEANUP(buffer_deinit) struct buffer ids = {0}, body = {0};
     size_t kept = first;
-    for (size_t i = first; i < keep->receipt_count; i++) {
-        const struct replication_receipt receipt = keep->receipts[i];
-        bool is_told = receipt.ticket <= ledger->self->settled_ticket && node_id_equal(&receipt.to, to) &&
-                       ids.size < (size_t)MESSAGE_LIST_MAX * HASH_SIZE;
-        if (is_told)
+    for (size_t i = first; i < state->receipt_count; i++) {
+        const struct replication_receipt receipt = state->receipts[i];
+        bool is_acked = receipt.ticket <= ledger->self->settled_ticket && node_id_equal(&receipt.to, to) &&
+                        ids.size < (size_t)MESSAGE_LIST_MAX * HASH_SIZE;
+        if (is_acked)
             buffer_add(&ids, receipt.id.b, sizeof receipt.id.b);
         else
-            keep->receipts[kept++] = receipt;
+            state->receipts[kept++] = receipt;
     }
-    keep->receipt_count = kept;
+    state->receipt_count = kept;
     message_ids_encode((const struct hash *)ids.data, ids.size / HASH_SIZE, &body);
-    links_send(ledger->net, to, MESSAGE_KEPT, buffer_view(&body));
+    links_send(ledger->net, to, MESSAGE_STORED, buffer_view(&body));
 }
 
 void replication_settled(struct ledger *ledger)
 {
-    struct replication *keep = &ledger->replication;
-    for (size_t i = keep->count; i-- > 0;)
-        if (!keep->items[i].holder_count && keep->items[i].ticket <= ledger->self->settled_ticket)
-            remove_item(keep, i);
-    for (size_t i = 0; i < keep->receipt_count;) {
-        const struct replication_receipt receipt = keep->receipts[i];
+    struct replication *state = &ledger->replication;
+    for (size_t i = state->count; i-- > 0;)
+        if (!state->items[i].holder_count && state->items[i].ticket <= ledger->self->settled_ticket)
+            remove_item(state, i);
+    for (size_t i = 0; i < state->receipt_count;) {
+        const struct replication_receipt receipt = state->receipts[i];
         if (receipt.ticket > ledger->self->settled_ticket)
             i++;
         else

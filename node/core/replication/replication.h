@@ -1,9 +1,9 @@
-// replication.h - the ledger on other nodes: each new record is offered to its keepers until they have it.
+// replication.h - ledger replication: sends each new record to its replicas until they acknowledge it.
 //
-// A record signed here goes at once to the nodes that keep the jobs it speaks of. It waits in memory
-// until each has said that it is durable there, and until it is durable here, which a broken disk never says:
-// then whoever comes is told. What was written before a node came to keep a job, or what a node lost or
-// missed, is in anti_entropy.h. Records of others come in through intake/ledger_receive.h.
+// A locally signed record is sent at once to the replicas of the jobs that it mentions. It stays in memory
+// until it is durable locally and on every replica. If the local disk has failed, it stays and is sent to any
+// node that connects. Older and missed records are handled by anti_entropy.h. Records from peers arrive
+// through intake/ledger_receive.h.
 #ifndef NODE_CORE_REPLICATION_REPLICATION_H
 #define NODE_CORE_REPLICATION_REPLICATION_H
 
@@ -14,30 +14,31 @@ struct ledger;
 struct owner_rank;
 
 enum {
-    REPLICATION_HOLDER_MAX = 16, // one record may speak of several jobs, each with keepers of its own
-    REPLICATION_WAITING_COUNT_MAX = 4096, // beyond it the oldest waits on disk only, and is offered later
-    REPLICATION_AGAIN_MS = 3000,          // a keeper that has not answered is told again; doubled each time
-    REPLICATION_AGAIN_MS_MAX = 5 * 60 * 1000,
-    REPLICATION_UNSETTLED_COUNT_MAX = 1024, // records of one sender that wait for this disk
+    // Recipients per record, which may cover several jobs with different replicas
+    REPLICATION_HOLDER_MAX = 16,
+    REPLICATION_WAITING_COUNT_MAX = 4096, // above this count, the oldest record is left to anti-entropy
+    REPLICATION_RETRY_MS = 3000, // delay before resending an unacknowledged record; doubles each time
+    REPLICATION_RETRY_MS_MAX = 5 * 60 * 1000,
+    REPLICATION_UNSETTLED_COUNT_MAX = 1024, // limit per sender on records waiting for our disk
     REPLICATION_UNSETTLED_SIZE_MAX = 3 * 1024 * 1024,
 };
 
 struct replication_holder {
     struct node_id id;
-    bool is_put_off; // its link was flooded when it was to be told
+    bool is_deferred; // sending was deferred because the link was congested
 };
 
-struct replication_item { // a record of ours on its way to its keepers
+struct replication_item { // a local record that is being replicated
     struct hash id;
     struct buffer envelope;             // owned
     struct replication_holder *holders; // owned
-    size_t holder_count;                // that have not answered; 0: nobody else is there
-    uint64_t ticket;                    // of its write here
-    uint64_t sent_ms, patience_ms;      // monotonic; until it is told again
-    bool is_awaited; // by replication_is_stored: others go before it where there is no room
+    size_t holder_count;                // recipients that have not acknowledged; 0 if there is no other node
+    uint64_t ticket;                    // ticket of the local write
+    uint64_t sent_ms, retry_ms;         // monotonic time of the last send; delay until the next
+    bool is_awaited; // replication_is_stored() will check this record, so it is evicted last
 };
 
-struct replication_receipt { // a record of another node that is being made durable here
+struct replication_receipt { // a peer's record to acknowledge once it is durable here
     struct node_id to;
     struct hash id;
     size_t size;
@@ -53,44 +54,44 @@ struct replication {
 
 void replication_deinit(struct replication *replication);
 
-// A record signed here, which speaks of these jobs; to be called right after it was written.
+// Starts replicating a locally signed record about `jobs`. Call directly after writing it.
 void replication_record(struct ledger *ledger, const struct hash *id, struct bytes envelope,
                         const char *const *jobs, size_t job_count);
-// The same for these nodes, beside those that were told already.
+// Replicates a record to additional nodes, skipping those to which it is already being sent.
 void replication_record_at(struct ledger *ledger, const struct hash *id, struct bytes envelope,
                            const struct node_id *holders, size_t holder_count);
-// The record that was written last will be asked about as follows.
+// Marks the record just written as one that replication_is_stored() will check.
 void replication_await(struct ledger *ledger, const struct hash *id);
-// Are the records written with these tickets durable here, and at all their keepers that are there and keep
-// anything? If not, *ret_awaited is one that has not said so, or this node.
+// Returns true if the writes in this ticket range are durable locally and on every online replica with a
+// working disk. Otherwise sets *ret_awaited to a node that is still awaited, possibly this one.
 bool replication_is_stored(const struct ledger *ledger, uint64_t first_ticket, uint64_t last_ticket,
                            struct node_id *ret_awaited);
-// Some record of ours has not reached all that shall keep it.
-bool replication_waits(const struct ledger *ledger);
-// All that waits goes to this node, in the place of its keepers or beside them.
+// Returns true if any local record has not been acknowledged by an online replica.
+bool replication_is_pending(const struct ledger *ledger);
+// Sends all unacknowledged records to `to`, whether or not it is one of their replicas.
 void replication_hand_over(struct ledger *ledger, const struct node_id *to);
 
-// The present keepers of a job by its name, also of one that was deleted. False: the table never had it.
+// Finds the current replicas of a job, even a deleted one. Returns false if the job table has no such name.
 bool replication_find_keepers(struct ledger *ledger, const char *name, struct owner_rank *ret_rank);
-// The keepers of all jobs a record speaks of, and who has them or takes them at this moment: a run that
-// ends while its job is being taken is known to the taker before the answer is. Without this node.
+// Lists the peers that must receive a record about `jobs`, and returns their number. These are the replicas
+// plus each job's current or incoming owner, which must see a result before our reply to its takeover.
 size_t replication_find_holders(struct ledger *ledger, const char *const *jobs, size_t job_count,
                                 struct node_id holders[REPLICATION_HOLDER_MAX]);
-// One more, if it is not there yet and another node. False: there is no room.
+// Adds `id` to `holders` unless it is already listed or is this node. Returns false if the array is full.
 bool replication_add_holder(const struct ledger *ledger, const struct node_id *id,
                             struct node_id holders[REPLICATION_HOLDER_MAX], size_t *count);
 
-// Sends ledger records of anybody, as many in a message as fit. False: not all of them went out on one link.
+// Sends ledger records, batched into as few messages as possible. Returns false if not all could be sent.
 bool replication_send(struct ledger *ledger, const struct node_id *to, const struct bytes *envelopes,
                       size_t count);
-// A link to the node is open: what it has not acknowledged is told again, and what nobody else keeps.
+// Resends unacknowledged records to a node whose link just opened, along with records that have no replica.
 void replication_connected(struct ledger *ledger, const struct node_id *node);
-// A link has room again: what was put off is told, oldest first.
+// Sends deferred records, oldest first, after a congested link has drained.
 void replication_drained(struct ledger *ledger);
-// More writes are durable here: whoever sent them is told, in one message each.
+// Acknowledges the peers' records that have become durable, with one message per peer.
 void replication_settled(struct ledger *ledger);
-void replication_tick(struct ledger *ledger); // each second: whoever has not answered is told again
-// The ids of records that are durable there. False: malformed.
+void replication_tick(struct ledger *ledger); // resends overdue records; call once per second
+// Handles a peer's acknowledgment: a list of record ids. Returns false if the message is malformed.
 bool replication_acknowledged(struct ledger *ledger, const struct node_id *from, struct bytes body);
 
 #endif

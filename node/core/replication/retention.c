@@ -10,7 +10,7 @@
 
 static void trim(struct ledger *ledger, const char *name)
 {
-    const struct jobs_history history = jobs_history(ledger->jobs, name);
+    const struct jobs_retention history = jobs_retention(ledger->jobs, name);
     const struct effect_write write = {.kind = EFFECT_WRITE_RETAIN,
                                        .class = EFFECT_WRITE_MUST,
                                        .job = name,
@@ -20,7 +20,7 @@ static void trim(struct ledger *ledger, const char *name)
         outbox_write(&ledger->self->outbox, &write);
 }
 
-// Rows come and go between two minutes, so the place is kept as a name.
+// Moves to the job after `last`. The position is saved as a name, because rows may be freed between ticks.
 static const struct table_job *advance(struct ledger *ledger, const struct table_job *last)
 {
     const struct table_job *row = table_next_job(&ledger->self->table, last);

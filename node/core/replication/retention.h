@@ -1,8 +1,8 @@
-// retention.h - old history is dropped, job after job.
+// retention.h - history retention: prunes old runs, a few jobs at a time.
 //
-// How much of it stays jobs_history says, and the store does the work. Here it is only whose turn it is: a
-// part of all names each minute, deleted ones too, so that a flash card is not written to for each run that
-// grows old. Up to 2,500 jobs a round takes ten minutes at most.
+// jobs_retention() defines how much is kept and the store does the deleting. This module only cycles through
+// the job names, including deleted ones, a share per minute. That avoids a flash write for every run that
+// expires. With up to 2,500 jobs a cycle takes at most ten minutes.
 #ifndef NODE_CORE_REPLICATION_RETENTION_H
 #define NODE_CORE_REPLICATION_RETENTION_H
 
@@ -12,13 +12,13 @@ struct ledger;
 
 enum {
     RETENTION_ROUND_MINUTES = 10,
-    RETENTION_COUNT_MAX = 256, // of names in one minute
+    RETENTION_COUNT_MAX = 256, // maximum number of jobs pruned per minute
 };
 
 struct retention {
-    char next[NAME_JOB_ROOM]; // "": a new round begins
+    char next[NAME_JOB_ROOM]; // name of the next job to prune, or "" to start a new cycle
 };
 
-void retention_tick(struct ledger *ledger); // each minute
+void retention_tick(struct ledger *ledger); // call once per minute
 
 #endif

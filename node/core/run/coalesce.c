@@ -22,7 +22,7 @@ void coalesce_deinit(struct coalesce *held)
     for (size_t i = 0; i < held->verdict_count; i++)
         verdict_free(&held->verdicts[i]);
     free(held->verdicts);
-    free(held->ends);
+    free(held->results);
     *held = (struct coalesce){0};
 }
 
@@ -30,17 +30,17 @@ uint64_t coalesce_step_ms(const struct job *job, const struct known_key *key)
 {
     bool is_of_schedule = key->schedule_version == job->spec.schedule_version &&
                           key->trigger < job->trigger_count && hash_is_zero(&key->cause) &&
-                          !jobs_is_part(job, &key->target);
+                          !jobs_is_task(job, &key->target);
     return is_of_schedule ? job->triggers[key->trigger].block_step_ms : 0;
 }
 
-static void begin(struct runs *runs)
+static void start_timer(struct runs *runs)
 {
-    if (!runs->held.end_count && !runs->held.verdict_count)
+    if (!runs->held.result_count && !runs->held.verdict_count)
         runs->held.since_ms = runs->self->now_ms;
 }
 
-// --- ends ---
+// --- results ---
 
 static bool fits_distance(int64_t from_ms, int64_t to_ms)
 {
@@ -57,8 +57,8 @@ static bool is_uneventful(const struct ledger_result *result)
 
 static int by_due_time(const void *a, const void *b)
 {
-    const struct ledger_result *left = &((const struct coalesce_end *)a)->result;
-    const struct ledger_result *right = &((const struct coalesce_end *)b)->result;
+    const struct ledger_result *left = &((const struct coalesce_result *)a)->result;
+    const struct ledger_result *right = &((const struct coalesce_result *)b)->result;
     int order = known_series_compare(&left->occurrence, &right->occurrence);
     if (!order)
         order = (left->generation > right->generation) - (left->generation < right->generation);
@@ -68,7 +68,7 @@ static int by_due_time(const void *a, const void *b)
     return order ? order : memcmp(&left->run, &right->run, sizeof left->run);
 }
 
-static bool follows(const struct coalesce_end *end, const struct coalesce_end *first, uint32_t count)
+static bool follows(const struct coalesce_result *end, const struct coalesce_result *first, uint32_t count)
 {
     return count < LIMIT_CLAIM_COUNT_MAX &&
            known_series_compare(&end->result.occurrence, &first->result.occurrence) == 0 &&
@@ -78,8 +78,8 @@ static bool follows(const struct coalesce_end *end, const struct coalesce_end *f
                first->result.occurrence.due_ms + (int64_t)(count * first->step_ms);
 }
 
-// Writes ends that adjoin as one result, and returns how many they were.
-static uint32_t write_range(struct runs *runs, const struct coalesce_end *ends, size_t end_count)
+// Writes a sequence of adjacent results as one range and returns its length.
+static uint32_t write_range(struct runs *runs, const struct coalesce_result *ends, size_t end_count)
 {
     uint32_t late_ms[LIMIT_CLAIM_COUNT_MAX], took_ms[LIMIT_CLAIM_COUNT_MAX];
     assert(end_count > 0 && ends[0].step_ms > 0);
@@ -98,70 +98,70 @@ static uint32_t write_range(struct runs *runs, const struct coalesce_end *ends, 
     }
     ledger_writer_write_result(runs->ledger, &range);
     for (uint32_t i = 0; i < count; i++)
-        runs_result_is_booked(runs, &ends[i].result.run);
+        runs_result_queued(runs, &ends[i].result.run);
     return count;
 }
 
-// Moves what is held of the job ("": of all) to the end, and returns how much stays.
-static size_t part_ends(struct coalesce *held, const char *job)
+// Moves the results of `job` (all jobs if "") to the end of the buffer. Returns the number of other results.
+static size_t partition_results(struct coalesce *held, const char *job)
 {
     size_t kept = 0;
-    for (size_t i = 0; job[0] && i < held->end_count; i++) {
-        if (strcmp(held->ends[i].result.occurrence.job, job) == 0)
+    for (size_t i = 0; job[0] && i < held->result_count; i++) {
+        if (strcmp(held->results[i].result.occurrence.job, job) == 0)
             continue;
-        const struct coalesce_end end = held->ends[i];
-        held->ends[i] = held->ends[kept];
-        held->ends[kept++] = end;
+        const struct coalesce_result end = held->results[i];
+        held->results[i] = held->results[kept];
+        held->results[kept++] = end;
     }
     return kept;
 }
 
-static void write_ends(struct runs *runs, const char *job)
+static void write_results(struct runs *runs, const char *job)
 {
     struct coalesce *held = &runs->held;
-    if (!held->end_count)
+    if (!held->result_count)
         return;
-    size_t kept = part_ends(held, job), count = held->end_count - kept;
-    struct coalesce_end *ends = &held->ends[kept];
+    size_t kept = partition_results(held, job), count = held->result_count - kept;
+    struct coalesce_result *ends = &held->results[kept];
     qsort(ends, count, sizeof *ends, by_due_time);
     for (size_t i = 0; i < count;)
         i += write_range(runs, &ends[i], count - i);
-    held->end_count = kept;
+    held->result_count = kept;
 }
 
-static void tell_end(struct runs *runs, const struct ledger_result *result)
+static void send_result(struct runs *runs, const struct ledger_result *result)
 {
     CLEANUP(buffer_deinit) struct buffer body = {0};
     ledger_results_encode(result, 1, &body);
-    provisional_tell(runs->ledger, ENVELOPE_RESULT, buffer_view(&body), result->occurrence.job);
+    provisional_send(runs->ledger, ENVELOPE_RESULT, buffer_view(&body), result->occurrence.job);
 }
 
-bool coalesce_end(struct runs *runs, struct job *job, const struct ledger_result *result)
+bool coalesce_result(struct runs *runs, struct job *job, const struct ledger_result *result)
 {
     struct coalesce *held = &runs->held;
     struct known_key key = known_key_of(&result->occurrence, result->occurrence.due_ms);
     uint64_t step_ms = job->tenure.role == TENURE_OWNER ? coalesce_step_ms(job, &key) : 0;
     if (job->tenure.role != TENURE_OWNER)
-        runs->gather_ms = 0; // who takes the job must have it before the answer that it does not run here
+        runs->batch_ms = 0; // a new owner must get this result before our reply that the run is over
     if (!step_ms || !is_uneventful(result)) {
-        write_ends(runs, job->name);
+        write_results(runs, job->name);
         coalesce_write_verdicts(runs, job->name);
         return false;
     }
-    begin(runs);
-    struct coalesce_end *end = APPEND(held->ends, held->end_count, held->end_capacity);
-    *end = (struct coalesce_end){.result = *result, .step_ms = step_ms};
+    start_timer(runs);
+    struct coalesce_result *end = APPEND(held->results, held->result_count, held->result_capacity);
+    *end = (struct coalesce_result){.result = *result, .step_ms = step_ms};
     end->result.reason = "";
-    tell_end(runs, &end->result);
-    if (held->end_count >= COALESCE_END_COUNT_MAX)
+    send_result(runs, &end->result);
+    if (held->result_count >= COALESCE_END_COUNT_MAX)
         coalesce_write_all(runs);
     return true;
 }
 
-// --- verdicts ---
+// --- skip records ---
 
-static bool goes_on(const struct coalesce_verdict *held, const struct ledger_verdict *verdict,
-                    uint64_t step_ms)
+static bool extends_range(const struct coalesce_verdict *held, const struct ledger_verdict *verdict,
+                          uint64_t step_ms)
 {
     return held->step_ms == step_ms && held->verdict.status == verdict->status &&
            known_series_compare(&held->verdict.occurrence, &verdict->occurrence) == 0 &&
@@ -177,11 +177,11 @@ static void write_verdict(struct runs *runs, size_t at)
     SORTED_REMOVE(held->verdicts, held->verdict_count, at);
 }
 
-static void tell_verdict(struct runs *runs, const struct ledger_verdict *verdict)
+static void send_skip(struct runs *runs, const struct ledger_verdict *verdict)
 {
     CLEANUP(buffer_deinit) struct buffer body = {0};
     ledger_verdicts_encode(verdict, 1, &body);
-    provisional_tell(runs->ledger, ENVELOPE_VERDICT, buffer_view(&body), verdict->occurrence.job);
+    provisional_send(runs->ledger, ENVELOPE_VERDICT, buffer_view(&body), verdict->occurrence.job);
 }
 
 void coalesce_verdict(struct runs *runs, const struct ledger_verdict *verdict, uint64_t step_ms)
@@ -192,10 +192,10 @@ void coalesce_verdict(struct runs *runs, const struct ledger_verdict *verdict, u
         ledger_writer_write_verdict(runs->ledger, verdict);
         return;
     }
-    tell_verdict(runs, verdict);
+    send_skip(runs, verdict);
     for (size_t i = 0; i < held->verdict_count; i++) {
         struct ledger_verdict *stretch = &held->verdicts[i].verdict;
-        if (!goes_on(&held->verdicts[i], verdict, step_ms))
+        if (!extends_range(&held->verdicts[i], verdict, step_ms))
             continue;
         stretch->last_due_ms = verdict->last_due_ms;
         stretch->at_ms = verdict->at_ms;
@@ -204,7 +204,7 @@ void coalesce_verdict(struct runs *runs, const struct ledger_verdict *verdict, u
     }
     if (held->verdict_count >= COALESCE_VERDICT_COUNT_MAX)
         coalesce_write_all(runs);
-    begin(runs);
+    start_timer(runs);
     struct coalesce_verdict *added = APPEND(held->verdicts, held->verdict_count, held->verdict_capacity);
     *added = (struct coalesce_verdict){.verdict = *verdict, .step_ms = step_ms};
     added->verdict.reason = base_copy_text(verdict->reason);
@@ -217,13 +217,13 @@ void coalesce_write_verdicts(struct runs *runs, const char *job)
             write_verdict(runs, i);
 }
 
-// --- both ---
+// --- flushing ---
 
 void coalesce_write_job(struct runs *runs, const char *job)
 {
-    write_ends(runs, job);
+    write_results(runs, job);
     coalesce_write_verdicts(runs, job);
-    runs->gather_ms = 0;
+    runs->batch_ms = 0;
 }
 
 void coalesce_write_all(struct runs *runs)
@@ -240,5 +240,5 @@ void coalesce_tick(struct runs *runs)
 uint64_t coalesce_deadline_ms(const struct runs *runs)
 {
     const struct coalesce *held = &runs->held;
-    return held->end_count || held->verdict_count ? held->since_ms + COALESCE_MS : UINT64_MAX;
+    return held->result_count || held->verdict_count ? held->since_ms + COALESCE_MS : UINT64_MAX;
 }

@@ -24,23 +24,24 @@
 struct batch { // items signed together
     enum envelope_kind kind;
     struct row_list items;
-    bool is_sequel; // a claim speaks for all before it, so it must not outlive the verdict on that
+    // Must be stored together with the previous record, because a claim implies that earlier due times are
+    // decided
+    bool is_sequel;
 };
 
-// Every item begins with the name of its job.
-_Static_assert(offsetof(struct ledger_claim, occurrence.job) == 0, "the job comes first");
-_Static_assert(offsetof(struct ledger_result, occurrence.job) == 0, "the job comes first");
-_Static_assert(offsetof(struct ledger_verdict, occurrence.job) == 0, "the job comes first");
-_Static_assert(offsetof(struct ledger_cursor, job) == 0, "the job comes first");
+// job_at() relies on every item starting with its job name.
+_Static_assert(offsetof(struct ledger_claim, occurrence.job) == 0, "the job name must be first");
+_Static_assert(offsetof(struct ledger_result, occurrence.job) == 0, "the job name must be first");
+_Static_assert(offsetof(struct ledger_verdict, occurrence.job) == 0, "the job name must be first");
+_Static_assert(offsetof(struct ledger_cursor, job) == 0, "the job name must be first");
 
 static const char *job_at(const struct batch *batch, size_t index)
 {
     return (const char *)batch->items.any + index * batch->items.item_size;
 }
 
-// How many of the items, from the first on, one record takes: as many as there is room for in the list of
-// those that shall keep it.
-static size_t fitting(struct runs *runs, const struct batch *batch)
+// Returns how many of the leading items fit in one record, which is limited by its number of recipients.
+static size_t count_fitting(struct runs *runs, const struct batch *batch)
 {
     struct node_id holders[REPLICATION_HOLDER_MAX], own[REPLICATION_HOLDER_MAX];
     const char *last = "";
@@ -65,7 +66,7 @@ static void offer_to_keepers(struct runs *runs, const struct batch *batch, const
     for (size_t i = 0; i < batch->items.count; i++)
         jobs[i] = job_at(batch, i);
     replication_record(runs->ledger, id, envelope, jobs, batch->items.count);
-    // An executor must know after a restart what it is that runs there.
+    // A remote executor also stores the claim, so that it can identify the run after a restart.
     for (size_t i = 0; batch->kind == ENVELOPE_CLAIM && i < batch->items.count; i++)
         if (!node_id_equal(&batch->items.claims[i].executor, &runs->self->id)) {
             replication_await(runs->ledger, id);
@@ -73,17 +74,17 @@ static void offer_to_keepers(struct runs *runs, const struct batch *batch, const
         }
 }
 
-// Whatever comes after these jobs is made due by it.
-static void tell_followers(struct runs *runs, const struct batch *batch, const struct hash *id,
-                           struct bytes envelope)
+// Passes results and skip records to downstream jobs and to job health tracking.
+static void notify_downstream(struct runs *runs, const struct batch *batch, const struct hash *id,
+                              struct bytes envelope)
 {
     struct event_row row = {.envelope = envelope, .record = *id, .signer = runs->self->id};
     if (batch->kind != ENVELOPE_RESULT && batch->kind != ENVELOPE_VERDICT)
         return;
     for (size_t i = 0; i < batch->items.count; i++) {
         row_list_get(&batch->items, i, &row);
-        ends_note(runs->causes, &row);
-        health_note(runs->causes, &row);
+        ends_add(runs->causes, &row);
+        health_apply(runs->causes, &row);
     }
     ends_offer(runs->causes, id, envelope);
 }
@@ -102,29 +103,30 @@ static void encode(const struct row_list *items, struct buffer *out)
 
 static uint64_t write_record(struct runs *runs, const struct batch *batch)
 {
-    assert(batch->items.count > 0); // or it would go on for ever
+    assert(batch->items.count > 0); // an empty batch would make write_all() loop forever
     CLEANUP(buffer_deinit) struct buffer body = {0}, envelope = {0};
     encode(&batch->items, &body);
     struct record_id id = envelope_sign(&runs->self->signer, batch->kind, buffer_view(&body), &envelope);
     const struct effect_write write = {.kind = EFFECT_WRITE_LEDGER,
                                        .class = EFFECT_WRITE_MUST,
-                                       .is_sequel = batch->is_sequel,
+                                       .joins_previous = batch->is_sequel,
                                        .record = id.hash,
                                        .record_kind = (uint8_t)batch->kind,
                                        .signer = runs->self->id,
                                        .envelope = buffer_view(&envelope)};
     uint64_t ticket = outbox_write(&runs->self->outbox, &write);
     offer_to_keepers(runs, batch, &id.hash, buffer_view(&envelope));
-    tell_followers(runs, batch, &id.hash, buffer_view(&envelope));
+    notify_downstream(runs, batch, &id.hash, buffer_view(&envelope));
     return ticket;
 }
 
-// Signs all items, in as many records as it takes. `ticket`: of the last record of this step; 0: none yet.
+// Signs and writes all items, in as many records as needed. `ticket` tracks the step's last write; start it
+// at 0.
 static void write_all(struct runs *runs, enum envelope_kind kind, struct row_list rest, uint64_t *ticket)
 {
     while (rest.count) {
         struct batch batch = {.kind = kind, .items = rest, .is_sequel = *ticket != 0};
-        batch.items.count = fitting(runs, &batch);
+        batch.items.count = count_fitting(runs, &batch);
         *ticket = write_record(runs, &batch);
         rest.any = (const char *)rest.any + batch.items.count * rest.item_size;
         rest.count -= batch.items.count;
@@ -133,34 +135,36 @@ static void write_all(struct runs *runs, enum envelope_kind kind, struct row_lis
 
 void ledger_flush(struct runs *runs)
 {
-    struct ledger_writer *book = &runs->ledger->writer;
+    struct ledger_writer *writer = &runs->ledger->writer;
     uint64_t ticket = 0;
-    write_all(runs, ENVELOPE_CLAIM, ROW_LIST(EVENT_ROW_CLAIM, book->claims, book->claim_count), &ticket);
-    write_all(runs, ENVELOPE_VERDICT, ROW_LIST(EVENT_ROW_VERDICT, book->verdicts, book->verdict_count),
+    write_all(runs, ENVELOPE_CLAIM, ROW_LIST(EVENT_ROW_CLAIM, writer->claims, writer->claim_count), &ticket);
+    write_all(runs, ENVELOPE_VERDICT, ROW_LIST(EVENT_ROW_VERDICT, writer->verdicts, writer->verdict_count),
               &ticket);
-    write_all(runs, ENVELOPE_CURSOR, ROW_LIST(EVENT_ROW_CURSOR, book->cursors, book->cursor_count), &ticket);
-    write_all(runs, ENVELOPE_RESULT, ROW_LIST(EVENT_ROW_RESULT, book->results, book->result_count), &ticket);
-    if (book->result_count) {
+    write_all(runs, ENVELOPE_CURSOR, ROW_LIST(EVENT_ROW_CURSOR, writer->cursors, writer->cursor_count),
+              &ticket);
+    write_all(runs, ENVELOPE_RESULT, ROW_LIST(EVENT_ROW_RESULT, writer->results, writer->result_count),
+              &ticket);
+    if (writer->result_count) {
         runs_results_written(runs, ticket);
-        runs->gather_ms = runs->self->now_ms + LEDGER_FLUSH_GATHER_MS;
+        runs->batch_ms = runs->self->now_ms + LEDGER_FLUSH_GATHER_MS;
     }
-    for (size_t i = 0; i < book->result_count; i++)
-        answer_cause_settled(runs->answers, &book->results[i].occurrence.cause);
-    for (size_t i = 0; i < book->verdict_count; i++)
-        answer_cause_settled(runs->answers, &book->verdicts[i].occurrence.cause);
-    ledger_writer_clear(book);
+    for (size_t i = 0; i < writer->result_count; i++)
+        answer_cause_settled(runs->answers, &writer->results[i].occurrence.cause);
+    for (size_t i = 0; i < writer->verdict_count; i++)
+        answer_cause_settled(runs->answers, &writer->verdicts[i].occurrence.cause);
+    ledger_writer_clear(writer);
 }
 
 void ledger_flush_step(struct runs *runs)
 {
-    const struct ledger_writer *book = &runs->ledger->writer;
-    bool has_others = book->claim_count || book->verdict_count || book->cursor_count;
-    bool are_more_to_come = runs->jobs->queue.waiting_count && runs->self->now_ms < runs->gather_ms;
-    if (has_others || !are_more_to_come || book->result_count >= LIMIT_LEDGER_ITEM_COUNT_MAX)
+    const struct ledger_writer *writer = &runs->ledger->writer;
+    bool has_others = writer->claim_count || writer->verdict_count || writer->cursor_count;
+    bool expects_more = runs->jobs->queue.waiting_count && runs->self->now_ms < runs->batch_ms;
+    if (has_others || !expects_more || writer->result_count >= LIMIT_LEDGER_ITEM_COUNT_MAX)
         ledger_flush(runs);
 }
 
 uint64_t ledger_flush_deadline_ms(const struct runs *runs)
 {
-    return runs->ledger->writer.result_count ? MAX_OF(runs->gather_ms, runs->self->now_ms) : UINT64_MAX;
+    return runs->ledger->writer.result_count ? MAX_OF(runs->batch_ms, runs->self->now_ms) : UINT64_MAX;
 }

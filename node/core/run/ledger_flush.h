@@ -1,12 +1,12 @@
-// ledger_flush.h - signs what was written in this step, one record a kind, and sends it on its way.
+// ledger_flush.h - signs the ledger items collected in this step, one record per kind, and distributes them.
 //
-// To the disk, to the keepers of its jobs (replication/replication.h), and to the jobs that come after them
-// (cause/ends.h). That is done at the end of each step, and before anything that has to find it written: a
-// question, or the answer to a take.
+// Records go to disk, to their jobs' replicas (replication/replication.h) and to downstream jobs
+// (cause/ends.h). This happens at the end of each step, and before a query or takeover reply that must see
+// them.
 //
-// A queue that is worked off ends its runs one by one, and a signature and a commit for each would cost half
-// as much as the run. So while runs wait for their turn, a result that follows another closely waits for
-// more. No start waits for that. What ends the holding in coalesce.h ends this too.
+// When a long queue drains, a signature and a commit per result would cost half as much as the run itself. So
+// while runs are queued, results in quick succession are batched (group commit). This never delays a start.
+// Anything that flushes coalesce.h also flushes the batch.
 #ifndef NODE_CORE_RUN_LEDGER_FLUSH_H
 #define NODE_CORE_RUN_LEDGER_FLUSH_H
 
@@ -14,12 +14,12 @@
 
 struct runs;
 
-enum { LEDGER_FLUSH_GATHER_MS = 25 }; // between two records of results, at most
+enum { LEDGER_FLUSH_GATHER_MS = 25 }; // maximum time for which results are batched
 
-// Signs and writes what replication/ledger_writer.h gathered. Results are acknowledged to the runner when
-// this is durable.
+// Signs and writes the items collected by replication/ledger_writer.h. Results are acknowledged to the runner
+// once the write is durable.
 void ledger_flush(struct runs *runs);
-void ledger_flush_step(struct runs *runs); // at the end of a step: the same, unless results wait for more
-uint64_t ledger_flush_deadline_ms(const struct runs *runs); // monotonic; UINT64_MAX: none waits
+void ledger_flush_step(struct runs *runs);                  // flushes at the end of a step, unless batching
+uint64_t ledger_flush_deadline_ms(const struct runs *runs); // monotonic time, or UINT64_MAX if idle
 
 #endif

@@ -6,12 +6,12 @@
 #include <stdlib.h>
 #include <string.h>
 
-// How many bytes begin the text when this one follows so many.
-static size_t advance(const struct pattern *pattern, size_t begun, char byte)
+// Returns the length of the partial match after appending `byte` to a partial match of length `matched`.
+static size_t advance(const struct pattern *pattern, size_t matched, char byte)
 {
-    while (begun && pattern->text[begun] != byte)
-        begun = pattern->fallback[begun - 1];
-    return begun + (pattern->text[begun] == byte);
+    while (matched && pattern->text[matched] != byte)
+        matched = pattern->fallback[matched - 1];
+    return matched + (pattern->text[matched] == byte);
 }
 
 struct pattern *pattern_new(const char *text)
@@ -35,22 +35,22 @@ void pattern_free(struct pattern *pattern)
     free(pattern);
 }
 
-void pattern_hear(struct pattern *pattern, uint8_t stream, uint64_t position, struct bytes data)
+void pattern_feed(struct pattern *pattern, uint8_t stream, uint64_t position, struct bytes data)
 {
-    uint64_t *heard = &pattern->heard[stream - 1], end = position + data.size;
-    size_t *begun = &pattern->begun[stream - 1];
-    if (position > *heard) {
-        *heard = position;
-        *begun = 0;
+    uint64_t *next = &pattern->position[stream - 1], end = position + data.size;
+    size_t *matched = &pattern->matched[stream - 1];
+    if (position > *next) {
+        *next = position;
+        *matched = 0;
     }
-    for (; *heard < end && !pattern->is_seen; ++*heard) {
-        char byte = (char)data.data[*heard - position];
-        *begun = byte == '\n' ? 0 : advance(pattern, *begun, byte);
-        pattern->is_seen = *begun == pattern->size;
+    for (; *next < end && !pattern->is_seen; ++*next) {
+        char byte = (char)data.data[*next - position];
+        *matched = byte == '\n' ? 0 : advance(pattern, *matched, byte);
+        pattern->is_seen = *matched == pattern->size;
     }
 }
 
 uint64_t pattern_needs_from(const struct pattern *pattern, uint8_t stream)
 {
-    return pattern->is_seen ? UINT64_MAX : pattern->heard[stream - 1] - pattern->begun[stream - 1];
+    return pattern->is_seen ? UINT64_MAX : pattern->position[stream - 1] - pattern->matched[stream - 1];
 }

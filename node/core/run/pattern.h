@@ -1,8 +1,8 @@
-// pattern.h - looks for one text in the lines of what a run says, as they come.
+// pattern.h - streaming search for a fixed string in the lines of a run's output.
 //
-// Byte for byte, with no wildcards, by the method of Knuth, Morris and Pratt (1977): no line is kept, so it
-// may be of any length and come in any pieces. The two streams are looked at apart. All that is remembered of
-// one is how many of its last bytes begin the text; who hears those again has lost nothing.
+// Uses the algorithm of Knuth, Morris and Pratt (1977), without wildcards. No line is buffered, so lines may
+// have any length and arrive in any pieces. stdout and stderr are searched separately. The only state per
+// stream is the length of the current partial match, so replaying those bytes restores it.
 #ifndef NODE_CORE_RUN_PATTERN_H
 #define NODE_CORE_RUN_PATTERN_H
 
@@ -10,18 +10,18 @@
 
 struct pattern {
     char *text;         // owned
-    uint16_t *fallback; // owned; [i]: the longest end of the first i + 1 bytes that also begins them
+    uint16_t *fallback; // owned; KMP failure function: [i] is the longest border of the first i + 1 bytes
     size_t size;
-    uint64_t heard[2]; // positions in stdout and stderr
-    size_t begun[2];   // bytes before them that begin the text
+    uint64_t position[2]; // positions reached in stdout and stderr
+    size_t matched[2];    // length of the partial match that ends at each position
     bool is_seen;
 };
 
-struct pattern *pattern_new(const char *text); // not empty, at most LIMIT_TEXT_SIZE_MAX bytes
-void pattern_free(struct pattern *pattern);    // NULL is fine
-// Bytes of stream 1 or 2, from this position on. What was heard before is passed over; no text spans a hole.
-void pattern_hear(struct pattern *pattern, uint8_t stream, uint64_t position, struct bytes data);
-// From where on the stream would have to be heard again; UINT64_MAX: it was seen.
+struct pattern *pattern_new(const char *text); // `text` has 1 to LIMIT_TEXT_SIZE_MAX bytes
+void pattern_free(struct pattern *pattern);    // accepts NULL
+// Searches data of stream 1 or 2 that starts at `position`. Skips bytes seen before; a gap resets the match.
+void pattern_feed(struct pattern *pattern, uint8_t stream, uint64_t position, struct bytes data);
+// Returns the position from which the stream must be replayed after a restart, or UINT64_MAX after a match.
 uint64_t pattern_needs_from(const struct pattern *pattern, uint8_t stream);
 
 #endif

@@ -99,7 +99,7 @@ void runs_remove(struct runs *runs, struct run *run)
     assert(found);
     SORTED_REMOVE(runs->items, runs->count, at);
     if (run->entry) {
-        runs->left = runs_name_of(run);
+        runs->last_freed = runs_name_of(run);
         queue_remove(&runs->jobs->queue, run->entry);
     }
     run_free(run);
@@ -107,7 +107,7 @@ void runs_remove(struct runs *runs, struct run *run)
 
 struct run_name runs_name_of(const struct run *run)
 {
-    struct run_name name = {.priority = run->entry->wish.priority};
+    struct run_name name = {.priority = run->entry->params.priority};
     memcpy(name.job, run->job, sizeof name.job);
     return name;
 }
@@ -118,7 +118,7 @@ void runs_signal(struct runs *runs, const struct run *run, enum frame_signal act
     outbox_frame(&runs->self->outbox, &frame);
 }
 
-bool runs_is_unborn(const struct runs *runs, const struct known_key *key)
+bool runs_is_future(const struct runs *runs, const struct known_key *key)
 {
     return key->due_ms > runs->self->wall_ms + CLOCK_BACK_MS && hash_is_zero(&key->cause);
 }
@@ -151,7 +151,7 @@ void runs_end(struct runs *runs, struct run *run)
     runs_remove(runs, run);
 }
 
-void runs_result_is_booked(struct runs *runs, const struct run_id *id)
+void runs_result_queued(struct runs *runs, const struct run_id *id)
 {
     size_t at;
     bool found = find_end(runs, id, &at);
@@ -196,7 +196,7 @@ uint64_t runs_deadline_ms(const struct runs *runs)
         if (run->limit_ms && !run->is_overdue && run->state == RUN_RUNNING)
             limit_ms = MIN_OF(limit_ms, run->limit_ms);
         if (run->state == RUN_STARTING || run->state == RUN_ENDED || log_is_waiting(&run->log) ||
-            (!run->output_ended && log_has_kept(runs, &run->log)))
+            (!run->output_ended && log_can_release(runs, &run->log)))
             return MAX_OF(runs->tick_ms, runs->self->now_ms);
     }
     if (limit_ms == INT64_MAX)
@@ -209,8 +209,8 @@ size_t runs_cancel(struct runs *runs, const char *job, const struct run_id *only
     size_t count = 0;
     for (size_t i = 0; i < runs->count; i++) {
         struct run *run = runs->items[i];
-        bool is_meant = only ? run_id_equal(&run->id, only) : strcmp(run->job, job) == 0;
-        if (!is_meant || run->state == RUN_ENDED)
+        bool is_selected = only ? run_id_equal(&run->id, only) : strcmp(run->job, job) == 0;
+        if (!is_selected || run->state == RUN_ENDED)
             continue;
         run->is_cancelled = true;
         runs_signal(runs, run, FRAME_TERM);

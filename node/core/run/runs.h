@@ -1,15 +1,14 @@
-// runs.h - the runs of this machine: from START to a result that is durable.
+// runs.h - the runs executing on this node, from the START frame until their result is durable.
 //
 //            START            STARTED             ENDED           output ended          durable
 //   (none) --------> STARTING --------> RUNNING --------> ENDED ------------------> end -------> gone
 //                        | DENIED          ^
 //                        +--------> ENDED  |
-//                                          RUNNING: the runner tells a new network process what lives
+//                                          RUNNING: the runner reports live runs to a new network process
 //
-// The runner repeats ENDED until it is acknowledged; it is acknowledged when the result is on disk. Until
-// then a run_end is all that is left of the run: thousands may wait, those of short periods for a moment
-// longer (coalesce.h). Nothing here decides whether something should run: schedule/schedule.h does, and
-// schedule/run_events.h moves runs along this drawing.
+// The runner repeats ENDED until it is acknowledged, which happens once the result is on disk. Until then
+// only a small run_end remains of the run, since thousands may be waiting (see coalesce.h). This module only
+// holds state: schedule/schedule.h decides what runs, and schedule/run_events.h drives the transitions above.
 #ifndef NODE_CORE_RUN_RUNS_H
 #define NODE_CORE_RUN_RUNS_H
 
@@ -23,12 +22,12 @@
 struct job;
 
 enum {
-    RUNS_RELEASE_BYTES = 4096, // kept output leaves the pipes at once when it is so much, else at a tick
+    RUNS_RELEASE_BYTES = 4096, // stored output is released from the pipes at this size, or else on a tick
 };
 
 enum run_state { RUN_STARTING, RUN_RUNNING, RUN_ENDED };
 
-struct run_name { // as people are told who is in their way
+struct run_name { // identifies a run in messages about waiting in the queue
     char job[NAME_JOB_ROOM];
     uint8_t priority;
 };
@@ -42,28 +41,28 @@ struct run {
     struct frame_start start;
     enum run_state state;
     int64_t started_ms;
-    uint64_t sent_ms; // monotonic: when START went out
+    uint64_t sent_ms; // monotonic time at which START was sent
     bool output_ended;
     bool is_cancelled;
-    bool is_frozen;        // as the runner was told last (schedule/dispatch.h)
-    bool was_held;         // by a condition of its job, at an earlier START (schedule/condition.h)
-    int64_t ready_ms;      // wall: when it could first have started
-    int64_t limit_ms;      // wall: it is ended then (schedule/ending.h); 0: never
-    bool is_overdue;       // and the runner was told to
-    struct frame ended;    // of ENDED or DENIED
-    uint64_t ended_now_ms; // monotonic
+    bool is_frozen;        // the runner was told to freeze the run (schedule/dispatch.h)
+    bool was_held;         // a start condition blocked an earlier START (schedule/condition.h)
+    int64_t ready_ms;      // earliest wall time at which the run could have started
+    int64_t limit_ms;      // wall time at which the run is stopped (schedule/ending.h), or 0 for never
+    bool is_overdue;       // limit_ms has passed and the runner was told to stop the run
+    struct frame ended;    // the ENDED or DENIED frame
+    uint64_t ended_now_ms; // monotonic time at which the run ended
     struct log log;
-    struct queue_entry *entry; // its place in the queue, which goes with it; NULL: not yet
-    struct run_name behind;    // who made room for it; "": nobody had to
+    struct queue_entry *entry;  // owned run queue entry, or NULL if there is none yet
+    struct run_name waited_for; // the run whose slot this one got; its job is "" if this run did not wait
 };
 
 struct run_end {
     struct run_id id;
-    uint64_t ticket; // of the write its result is in; RUNS_HELD or RUNS_WRITTEN: there is none yet
+    uint64_t ticket; // ticket of the write with the result, or RUNS_HELD or RUNS_WRITTEN before that
 };
 
-#define RUNS_HELD    UINT64_MAX       // the result is held by coalesce.h
-#define RUNS_WRITTEN (UINT64_MAX - 1) // it is gathered, and signed at the end of this step
+#define RUNS_HELD    UINT64_MAX       // the result is buffered by coalesce.h
+#define RUNS_WRITTEN (UINT64_MAX - 1) // the result will be signed at the end of this step
 
 struct runs {
     struct self *self;
@@ -71,21 +70,21 @@ struct runs {
     struct ledger *ledger;
     struct answers *answers;
     struct causes *causes;
-    struct run **items; // owned, by id
+    struct run **items; // owned, sorted by id
     size_t count, capacity;
-    struct run_end **ends; // owned, by id
+    struct run_end **ends; // owned, sorted by id
     size_t end_count, end_capacity;
-    bool needs_resume;  // the runner refuses starts until RESUME
-    uint64_t tick_ms;   // monotonic: when all of them are looked at again
-    uint64_t gather_ms; // monotonic: until then results may wait for more (ledger_flush.h); 0: they may not
+    bool needs_resume; // the runner refuses starts until RESUME
+    uint64_t tick_ms;  // monotonic time of the next periodic check of all runs
+    uint64_t batch_ms; // monotonic time until which results are batched (ledger_flush.h), or 0
     struct coalesce held;
-    struct run_name left; // the last to make room: it ended, or was frozen
+    struct run_name last_freed; // the last run that freed a slot by ending or being frozen
 };
 
 void runs_deinit(struct runs *runs);
-struct run *runs_find(const struct runs *runs, const struct run_id *id); // NULL: it is over, or ran elsewhere
-bool runs_has(const struct runs *runs, const struct run_id *id);         // so it is until its end is durable
-struct run *runs_find_query(const struct runs *runs, uint64_t query);    // whose log this query reads
+struct run *runs_find(const struct runs *runs, const struct run_id *id); // NULL unless active on this node
+bool runs_has(const struct runs *runs, const struct run_id *id);         // true until the result is durable
+struct run *runs_find_query(const struct runs *runs, uint64_t query); // finds the run by its log's query id
 // Adds a run with a new id and counts it in job.run_count. Call runs_uncount() once its end is handled.
 struct run *runs_add(struct runs *runs, const struct run_id *id, struct job *job);
 void runs_uncount(struct job *job);
@@ -96,19 +95,19 @@ void runs_remove(struct runs *runs, struct run *run);
 struct run_name runs_name_of(const struct run *run);
 void runs_signal(struct runs *runs, const struct run *run, enum frame_signal action);
 
-// Its due time has not come: a clock that was ahead made it due.
-bool runs_is_unborn(const struct runs *runs, const struct known_key *key);
-// Asks the runner to end runs of `job` (any), or the one run. Returns how many.
+// Returns true if the due time is far in the future, meaning that it was triggered by a clock that was ahead.
+bool runs_is_future(const struct runs *runs, const struct known_key *key);
+// Asks the runner to stop `run`, or all runs of `job` if `run` is NULL. Returns the number of runs signaled.
 size_t runs_cancel(struct runs *runs, const char *job, const struct run_id *run);
 
-// Its outcome is decided: `run` is gone, its end is held.
+// Frees a finished run and keeps a run_end for it until its result is durable.
 void runs_end(struct runs *runs, struct run *run);
-void runs_result_is_booked(struct runs *runs, const struct run_id *id); // one that was held is being written
-// The results gathered in this step are in the write with this ticket.
+void runs_result_queued(struct runs *runs, const struct run_id *id); // its result was passed to the writer
+// Assigns the write ticket to all results that were collected in this step.
 void runs_results_written(struct runs *runs, uint64_t ticket);
-void runs_settled(struct runs *runs); // more writes are durable
-// The runner need not say again that these ended.
+void runs_settled(struct runs *runs); // call when more writes have become durable
+// Acknowledges ENDED frames, so that the runner stops repeating them.
 void runs_acknowledge(struct runs *runs, const struct run_id *ids, size_t count);
-uint64_t runs_deadline_ms(const struct runs *runs); // monotonic; UINT64_MAX: nothing is to be done
+uint64_t runs_deadline_ms(const struct runs *runs); // monotonic time, or UINT64_MAX if idle
 
 #endif

@@ -1,8 +1,9 @@
-// admission.h - from a due time to its entry in the run queue, and what is told of its time there.
+// admission.h - admits due attempts to the run queue, limits their wait and reports it.
 //
-// What is admitted stays in waiting (job.pending), claimed and not started: so a pause, a takeover or a death
-// treats it like any other claim. It holds its entry until its turn (dispatch.h), and its run holds it then.
-// The entry of a job in a group stands in no line until it has a permit (group/permits.h).
+// An admitted attempt stays in job.pending, claimed but not started, so a pause, takeover or node failure
+// treats it like any other claim. It holds its queue entry until it starts (dispatch.h), when the run takes
+// over the entry. For a job in a concurrency group, the entry is not eligible until it has a permit
+// (group/permits.h).
 #ifndef NODE_CORE_SCHEDULE_ADMISSION_H
 #define NODE_CORE_SCHEDULE_ADMISSION_H
 
@@ -15,18 +16,20 @@ struct run;
 struct schedule;
 
 enum {
-    ADMISSION_UNKNOWN_MS = 1000, // a length that nobody knows: short, so that it is soon learnt
+    // Assumed duration of a job with no history; short, so that it is measured soon
+    ADMISSION_UNKNOWN_MS = 1000,
 };
 
 void admission_enter(struct schedule *schedule, struct job *job, struct jobs_pending *pending);
-// A run of the network process before this one takes its room.
+// Accounts for the resources of a run adopted from the previous network process.
 void admission_adopt(struct schedule *schedule, struct job *job, struct run *run);
 
-// Wall time after which it waits no longer, for its turn or for a run of its job; INT64_MAX: no limit.
+// Returns the wall time at which the attempt stops waiting for a slot or a previous run, or INT64_MAX if
+// there is no limit.
 int64_t admission_limit_ms(const struct schedule *schedule, const struct job *job,
                            const struct jobs_pending *pending);
 void admission_give_up(struct schedule *schedule, struct job *job,
-                       const struct jobs_pending *pending); // then
+                       const struct jobs_pending *pending); // records it as missed
 
 // Returns how long a finished run waited and was frozen; the empty reason if that is not worth reporting.
 struct reason admission_explain(const struct job *job, const struct run *run);

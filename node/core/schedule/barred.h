@@ -1,15 +1,15 @@
-// barred.h - what happens at a time at which its job may not run: in a blackout, or outside its bounds.
+// barred.h - skips events that occur during a job's blackout or outside its start and end dates.
 //
-// Triggers without a calendar have no due times that a blackout could cover; it is what makes the job due
-// that falls into one. It starts nothing, also later. For an event, or an end of another job, that is a
-// function of when it happened, so every owner finds the same; a boot, a file and a member are judged when
-// they would start.
+// A non-calendar trigger has no due times for a blackout to cover, so the time of the triggering event is
+// checked instead. Such an event never starts a run, not even later. For custom events and upstream results
+// the check uses the time of the event, so every owner decides alike. Boot, file and member events are
+// checked when their run would start.
 //
-// What was barred is told as `skipped`, one stretch for as long as the reason holds, however many there were:
+// Skipped events are recorded as one `skipped` range for as long as the reason holds:
 //
-//   barred ----> counted ----> written a minute later, and anew as it grows ----> written when that is over
+//     skipped ----> counted ----> written after a minute, rewritten as it grows ----> written at the end
 //
-// The cursor of the trigger follows what is written, so the next owner counts from there.
+// The trigger's cursor follows the written range, so the next owner counts from there.
 #ifndef NODE_CORE_SCHEDULE_BARRED_H
 #define NODE_CORE_SCHEDULE_BARRED_H
 
@@ -19,8 +19,9 @@
 struct job;
 struct schedule;
 
-// Does what happened at this time start nothing? Then it is counted, once: times are to be asked in order.
-bool barred_is(struct schedule *schedule, struct job *job, uint16_t trigger, int64_t at_ms);
-void barred_tick(struct schedule *schedule, struct job *job); // each second
+// Returns true if an event at `at_ms` must be skipped, and counts it once. Times must be passed in increasing
+// order.
+bool barred_check(struct schedule *schedule, struct job *job, uint16_t trigger, int64_t at_ms);
+void barred_tick(struct schedule *schedule, struct job *job); // called once per second
 
 #endif

@@ -11,7 +11,7 @@
 
 #include <string.h>
 
-// How many of those in waiting come before this one, and wait for a run to end as it would.
+// Counts the pending attempts that are ahead of this one in waiting for a run to end.
 static size_t count_before(const struct job *job, const struct jobs_pending *pending)
 {
     size_t count = 0;
@@ -21,7 +21,7 @@ static size_t count_before(const struct job *job, const struct jobs_pending *pen
     return count;
 }
 
-// Does nothing of the job run here but what an order made anew?
+// Returns true if all of the job's active runs on this node are backfill runs.
 static bool runs_backfill_only(const struct schedule *schedule, const struct job *job)
 {
     size_t count = 0;
@@ -34,21 +34,21 @@ static bool runs_backfill_only(const struct schedule *schedule, const struct job
     return count > 0 && count >= job->run_count + job->pending.queued_count;
 }
 
-// What is caught up waits for each other, and so it does for what runs: it is no less due than the rest. What
-// happened waits as well, unless the author of the job says otherwise: no calendar brings it again.
+// Returns the effective policy. Catch-up runs are queued rather than skipped. So are event-triggered runs by
+// default, because no schedule would repeat them.
 static enum definition_busy policy_of(const struct schedule *schedule, const struct job *job,
                                       const struct jobs_pending *pending)
 {
     enum definition_busy busy = jobs_definition(schedule->jobs, job)->busy;
-    if (known_is_backfill(&pending->key) || schedule_is_let_in(job, pending))
+    if (known_is_backfill(&pending->key) || schedule_is_admitted(job, pending))
         return DEFINITION_BUSY_QUEUE;
     if (count_before(job, pending) > SCHEDULE_QUEUE_MAX)
         return DEFINITION_BUSY_SKIP;
     bool waits = pending->cause == FRAME_CATCH_UP || pending->cause == FRAME_QUEUED ||
                  runs_backfill_only(schedule, job);
-    bool has_happened = busy == DEFINITION_BUSY_DEFAULT && known_has_happened(&pending->key);
+    bool is_event = busy == DEFINITION_BUSY_DEFAULT && known_is_event(&pending->key);
     bool skips = busy == DEFINITION_BUSY_DEFAULT || busy == DEFINITION_BUSY_SKIP;
-    return skips && (waits || has_happened) ? DEFINITION_BUSY_QUEUE : busy;
+    return skips && (waits || is_event) ? DEFINITION_BUSY_QUEUE : busy;
 }
 
 bool concurrency_is_replaced(const struct schedule *schedule, const struct job *job,
@@ -66,11 +66,11 @@ bool concurrency_is_replaced(const struct schedule *schedule, const struct job *
            policy_of(schedule, job, pending) == DEFINITION_BUSY_REPLACE;
 }
 
-enum verdict_on_start concurrency_ask(struct schedule *schedule, struct job *job,
-                                      struct jobs_pending *pending)
+enum start_decision concurrency_decide(struct schedule *schedule, struct job *job,
+                                       struct jobs_pending *pending)
 {
-    assert(pending->start_ms <= schedule->self->wall_ms); // or it would go ahead of what is due
-    if (schedule_waits_for_nothing(schedule, job, pending))
+    assert(pending->start_ms <= schedule->self->wall_ms); // otherwise it could overtake attempts that are due
+    if (schedule_is_unblocked(schedule, job, pending))
         return START_NOW;
     switch (policy_of(schedule, job, pending)) {
     case DEFINITION_BUSY_ALLOW:

@@ -1,14 +1,15 @@
-// concurrency.h - the concurrency policy: what becomes of a run that is due while another one lives.
+// concurrency.h - the concurrency policy: what happens to a run that is due while an earlier one is still
+// active.
 //
-//   skip     it is over, with that as its outcome
-//   queue    it waits for its turn, at most SCHEDULE_QUEUE_MAX of them
-//   replace  the other one is asked to end, and it waits for that
-//   allow    both run
+//     skip     the new run is recorded as skipped
+//     queue    the new run waits; at most SCHEDULE_QUEUE_MAX can wait
+//     replace  the earlier run is cancelled, and the new one waits for it to end
+//     allow    both run
 //
-// One that waits for its turn in the run queue counts as living, and `max_parallel` of them may.
-// The definition says which (`busy`); without a word due times are skipped, as others follow, and what
-// happened waits. What is caught up waits even where the policy is to skip, and so does everything while a
-// range of past due times is run anew.
+// A run in the run queue counts as active, and up to `max_parallel` runs may be active. The definition's
+// `busy` field selects the policy. By default, calendar due times are skipped, since more will follow, and
+// event-triggered runs are queued. Catch-up runs wait even under `skip`, and so does every run during a
+// backfill.
 #ifndef NODE_CORE_SCHEDULE_CONCURRENCY_H
 #define NODE_CORE_SCHEDULE_CONCURRENCY_H
 
@@ -18,14 +19,15 @@ struct job;
 struct jobs_pending;
 struct schedule;
 
-enum verdict_on_start { START_NOW, START_LATER, START_NEVER };
+enum start_decision { START_NOW, START_LATER, START_NEVER };
 
-// It waits for its turn, and one that is due after it would end it as soon as it began.
+// Returns true if the queued attempt would be cancelled as soon as it started, because a later one is due
+// under `replace`.
 bool concurrency_is_replaced(const struct schedule *schedule, const struct job *job,
                              const struct jobs_pending *pending);
-// NOW: it may go to the run queue. NEVER: the due time has its verdict. LATER: it stays in waiting, as
-// *pending now says.
-enum verdict_on_start concurrency_ask(struct schedule *schedule, struct job *job,
-                                      struct jobs_pending *pending);
+// Applies the policy. START_NOW: the attempt may enter the run queue. START_NEVER: it was recorded as
+// skipped. START_LATER: it stays pending, with *pending updated.
+enum start_decision concurrency_decide(struct schedule *schedule, struct job *job,
+                                       struct jobs_pending *pending);
 
 #endif

@@ -13,7 +13,7 @@
 
 #include <stdio.h>
 
-// Past due times that an order made anew have waited for each other, which no limit counts.
+// For backfill runs, time spent waiting for earlier backfill runs does not count.
 int64_t condition_ready_ms(const struct schedule *schedule, const struct jobs_pending *pending)
 {
     if (pending->is_held)
@@ -21,7 +21,7 @@ int64_t condition_ready_ms(const struct schedule *schedule, const struct jobs_pe
     return known_is_backfill(&pending->key) ? schedule->self->wall_ms : pending->start_ms;
 }
 
-// When the next due time of its trigger takes its place; INT64_MAX: none does.
+// Returns when the trigger's next due time supersedes this attempt, or INT64_MAX if it never does.
 static int64_t replaced_ms(const struct schedule *schedule, const struct job *job, const struct run *run)
 {
     enum definition_busy busy = jobs_definition(schedule->jobs, job)->busy;
@@ -32,7 +32,7 @@ static int64_t replaced_ms(const struct schedule *schedule, const struct job *jo
         !due_next(job->triggers[next.trigger].compiled, run->key.due_ms, &next.due_ms))
         return INT64_MAX;
     int64_t next_ms = start_time_first_ms(schedule->jobs, job, &next, next.due_ms);
-    return next_ms > run->ready_ms ? next_ms : INT64_MAX; // else it is caught up, and so is the next
+    return next_ms > run->ready_ms ? next_ms : INT64_MAX; // during catch-up the next due time is past as well
 }
 
 static size_t count_held(const struct job *job)
@@ -61,15 +61,16 @@ static void skip(struct schedule *schedule, struct job *job, const struct run *r
     schedule_close(schedule, job, &run->key, LEDGER_SKIPPED, reason.packed);
 }
 
-static void look_again(const struct schedule *schedule, struct job *job, const struct run *run,
-                       int64_t until_ms)
+static void schedule_recheck(const struct schedule *schedule, struct job *job, const struct run *run,
+                             int64_t until_ms)
 {
     int64_t wall_ms = schedule->self->wall_ms;
     int64_t pause_ms =
-        MIN_OF(MAX_OF((wall_ms - run->ready_ms) / 10, CONDITION_LOOK_MS_MIN), CONDITION_LOOK_MS_MAX);
+        MIN_OF(MAX_OF((wall_ms - run->ready_ms) / 10, CONDITION_POLL_MS_MIN), CONDITION_POLL_MS_MAX);
     const struct jobs_pending pending = {.key = run->key,
                                          .attempt = run->attempt,
-                                         .cause = FRAME_QUEUED, // or the runner finds it late
+                                         // Otherwise the runner would reject it as late
+                                         .cause = FRAME_QUEUED,
                                          .is_held = true,
                                          .ready_ms = run->ready_ms,
                                          .start_ms = MIN_OF(wall_ms + pause_ms, until_ms),
@@ -82,7 +83,7 @@ void condition_hold(struct schedule *schedule, struct job *job, const struct run
     assert(job->row && tenure_may_start(&job->tenure));
     int64_t wall_ms = schedule->self->wall_ms;
     int64_t limit_ms = run->ready_ms + (int64_t)jobs_definition(schedule->jobs, job)->wait_limit_ms;
-    int64_t until_ms = MIN_OF(limit_ms, replaced_ms(schedule, job, run) - CONDITION_LOOK_MS_MIN);
+    int64_t until_ms = MIN_OF(limit_ms, replaced_ms(schedule, job, run) - CONDITION_POLL_MS_MIN);
     if (wall_ms >= until_ms) {
         skip(schedule, job, run, reading, wall_ms < limit_ms ? REASON_CONST(SUPERSEDED) : "");
     } else if (count_held(job) >= SCHEDULE_QUEUE_MAX) {
@@ -91,6 +92,6 @@ void condition_hold(struct schedule *schedule, struct job *job, const struct run
         if (!run->was_held)
             story_add(schedule->self, job, &run->key, REASON_LOG_CONDITION_WAIT,
                       round_to_seconds(until_ms - wall_ms), reading);
-        look_again(schedule, job, run, until_ms);
+        schedule_recheck(schedule, job, run, until_ms);
     }
 }

@@ -1,16 +1,16 @@
-// condition.h - an attempt that the runner held back, because a condition of its job does not hold
-// (proto/conditions.h).
+// condition.h - retries an attempt that the runner held back because a start condition (proto/conditions.h)
+// is false.
 //
-//   in waiting --> START --> "not now" --> in waiting again, for a moment --> START ...
-//                                |
-//                                +-- its wait is over --> skipped, with the last reading
+//     pending --> START --> "not now" --> pending again, briefly --> START ...
+//                               |
+//                               +-- wait has expired --> skipped, with the last sensor reading
 //
-// Nothing of it is in the runner's journal, so it stays the same attempt under the same claim, and holds no
-// slot between two looks. The longer it has waited, the rarer they are.
+// The runner's journal has no entry for a held attempt, so it remains the same attempt under the same claim,
+// and holds no slot between checks. The checks become less frequent the longer it waits.
 //
-// The wait is over after the job's wait_limit, at once without one, and shortly before the next due time of
-// its trigger, which takes its place: nothing piles up. Where the job wants every due time (`busy: queue` or
-// `allow`), and of what no calendar brings again, SCHEDULE_QUEUE_MAX may wait, in no certain order.
+// The wait expires after the job's wait_limit (immediately if there is none), or shortly before the trigger's
+// next due time, so attempts do not pile up. With `busy: queue` or `allow`, and for non-calendar triggers, up
+// to SCHEDULE_QUEUE_MAX attempts may wait, in no particular order.
 #ifndef NODE_CORE_SCHEDULE_CONDITION_H
 #define NODE_CORE_SCHEDULE_CONDITION_H
 
@@ -22,14 +22,15 @@ struct run;
 struct schedule;
 
 enum {
-    CONDITION_LOOK_MS_MIN = 1000,
-    CONDITION_LOOK_MS_MAX = 15000,
-    CONDITION_LATE_MS = 5000, // the last look may be so late, for it too has to have its turn
+    CONDITION_POLL_MS_MIN = 1000,
+    CONDITION_POLL_MS_MAX = 15000,
+    CONDITION_LATE_MS = 5000, // grace period for the last check, which must also wait in the queue
 };
 
-// Wall time from which the wait of one that is being started counts.
+// Returns the wall time from which the attempt's wait for its conditions is measured.
 int64_t condition_ready_ms(const struct schedule *schedule, const struct jobs_pending *pending);
-// Puts the attempt back in waiting or ends it. This node may start it; `run` is the caller's to let go.
+// Makes a held attempt pending again, or skips it. This node must be allowed to start the job. The caller
+// frees `run`.
 void condition_hold(struct schedule *schedule, struct job *job, const struct run *run, const char *reading);
 
 #endif

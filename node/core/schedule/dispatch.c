@@ -10,7 +10,7 @@
 
 #include <string.h>
 
-void dispatch_begin(struct schedule *schedule, const char *discipline)
+void dispatch_init(struct schedule *schedule, const char *discipline)
 {
     struct discipline_choice choice;
     queue_init(&schedule->jobs->queue, &schedule->self->capacity);
@@ -19,7 +19,7 @@ void dispatch_begin(struct schedule *schedule, const char *discipline)
         queue_set_discipline(&schedule->jobs->queue, &choice, schedule->self->now_ms);
 }
 
-// A discipline that only a later version has leaves the one before it in force.
+// Returns the fleet's latest discipline setting, skipping any that this version does not support.
 static struct discipline_choice read_setting(const struct authority_log *log)
 {
     struct discipline_choice choice;
@@ -32,7 +32,7 @@ static struct discipline_choice read_setting(const struct authority_log *log)
     return discipline_default();
 }
 
-static void follow_setting(struct schedule *schedule)
+static void apply_setting(struct schedule *schedule)
 {
     const struct authority_log *log = &schedule->self->authority;
     struct queue *queue = &schedule->jobs->queue;
@@ -48,7 +48,7 @@ static void follow_setting(struct schedule *schedule)
     story_add(schedule->self, NULL, NULL, REASON_LOG_DISCIPLINE_CHANGED, text);
 }
 
-static void start(struct schedule *schedule, struct queue_entry *entry)
+static void start_entry(struct schedule *schedule, struct queue_entry *entry)
 {
     struct run *run = schedule_start(schedule, entry->owner, entry);
     if (!run)
@@ -56,23 +56,23 @@ static void start(struct schedule *schedule, struct queue_entry *entry)
     run->entry = entry;
     entry->owner = run;
     if (entry->waited_ms)
-        run->behind = schedule->runs->left;
+        run->waited_for = schedule->runs->last_freed;
 }
 
-// The runner is told what the moves come to. When slices end together, all but one of those that give way
-// have their next turn in the same instant.
-static void tell_runner(struct runs *runs, bool of_frozen)
+// Signals the runs whose frozen state has changed. Only the net change is sent, because when time slices end
+// together most preempted runs resume in the same instant.
+static void signal_runs(struct runs *runs, bool frozen)
 {
     for (size_t i = 0; i < runs->count; i++) {
         struct run *run = runs->items[i];
-        if ((run->entry->state == QUEUE_FROZEN) != of_frozen || run->is_frozen == of_frozen)
+        if ((run->entry->state == QUEUE_FROZEN) != frozen || run->is_frozen == frozen)
             continue;
-        run->is_frozen = of_frozen;
-        runs_signal(runs, run, of_frozen ? FRAME_STOP : FRAME_CONTINUE);
+        run->is_frozen = frozen;
+        runs_signal(runs, run, frozen ? FRAME_STOP : FRAME_CONTINUE);
     }
 }
 
-// False: there are more to be made.
+// Performs the queue's pending moves. Returns false if more remain.
 static bool make_moves(struct schedule *schedule)
 {
     bool has_frozen = false, has_thawed = false;
@@ -81,30 +81,31 @@ static bool make_moves(struct schedule *schedule)
     for (enum queue_move move; count < DISPATCH_STEP_COUNT &&
                                (move = queue_next(&schedule->jobs->queue, schedule->self->now_ms, &entry));
          count++) {
-        if (move == QUEUE_START && has_frozen) // room first
-            tell_runner(schedule->runs, true);
+        if (move == QUEUE_START && has_frozen) // freeze first, to free the resources
+            signal_runs(schedule->runs, true);
         if (move == QUEUE_START)
-            start(schedule, entry);
+            start_entry(schedule, entry);
         if (move == QUEUE_FREEZE)
-            schedule->runs->left = runs_name_of(entry->owner);
+            schedule->runs->last_freed = runs_name_of(entry->owner);
         has_frozen = move == QUEUE_FREEZE || (has_frozen && move != QUEUE_START);
         has_thawed |= move == QUEUE_THAW;
     }
     if (has_frozen)
-        tell_runner(schedule->runs, true);
+        signal_runs(schedule->runs, true);
     if (has_thawed)
-        tell_runner(schedule->runs, false);
+        signal_runs(schedule->runs, false);
     return count < DISPATCH_STEP_COUNT;
 }
 
-// The first prediction for each is kept, to be held against what happened.
+// Predicts start and end times of waiting entries. The first prediction is kept for comparison with the
+// actual times.
 static void predict(struct schedule *schedule)
 {
     const struct queue *queue = &schedule->jobs->queue;
     struct dispatch *dispatch = &schedule->dispatch;
     struct forecast forecast;
-    dispatch->has_newcomers &= queue->waiting_count > 0;
-    if (!dispatch->has_newcomers || schedule->self->now_ms < dispatch->forecast_ms)
+    dispatch->needs_forecast &= queue->waiting_count > 0;
+    if (!dispatch->needs_forecast || schedule->self->now_ms < dispatch->forecast_ms)
         return;
     forecast_init(&forecast, queue, schedule->self->now_ms);
     for (size_t i = 0; i < forecast.count; i++) {
@@ -114,7 +115,7 @@ static void predict(struct schedule *schedule)
         item->entry->predicted_start_ms = item->start_ms;
         item->entry->predicted_end_ms = item->end_ms;
     }
-    dispatch->has_newcomers =
+    dispatch->needs_forecast =
         forecast.count < queue->running_count + queue->frozen_count + queue->waiting_count;
     dispatch->forecast_ms = schedule->self->now_ms + DISPATCH_FORECAST_MS + forecast.count;
     forecast_deinit(&forecast);
@@ -122,19 +123,20 @@ static void predict(struct schedule *schedule)
 
 void dispatch_run(struct schedule *schedule)
 {
-    follow_setting(schedule);
+    apply_setting(schedule);
     if (make_moves(schedule))
         predict(schedule);
-    fleet_set_free_slots(schedule->fleet, queue_count_room(&schedule->jobs->queue, &(struct resources){0}));
+    fleet_set_free_slots(schedule->fleet, queue_count_free(&schedule->jobs->queue, &(struct resources){0}));
 }
 
-// Under srtf shorter runs could keep a long one frozen for ever, with all that it holds.
-void dispatch_keep_house(struct schedule *schedule)
+// Resumes runs that have been frozen too long. Under SRTF, short runs could otherwise starve a long one while
+// it holds its resources.
+void dispatch_tick(struct schedule *schedule)
 {
     for (size_t i = 0; schedule->jobs->queue.frozen_count && i < schedule->runs->count; i++) {
         struct queue_entry *entry = schedule->runs->items[i]->entry;
-        if (entry->state == QUEUE_FROZEN && !entry->is_hurried &&
+        if (entry->state == QUEUE_FROZEN && !entry->is_urgent &&
             schedule->self->now_ms - entry->since_ms >= DISPATCH_FROZEN_MS_MAX)
-            queue_hurry(&schedule->jobs->queue, entry);
+            queue_expedite(&schedule->jobs->queue, entry);
     }
 }

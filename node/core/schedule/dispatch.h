@@ -1,8 +1,8 @@
-// dispatch.h - the dispatcher: carries out the moves of the run queue (queue/queue.h).
+// dispatch.h - the dispatcher: starts, freezes and thaws runs as the run queue (queue/queue.h) decides.
 //
-// It is the last to act in a step, so what became due (up to SCHEDULE_STEP_JOBS jobs) or ended at one instant
-// is in the queue before the discipline chooses. That is this node's own if it was started with one, else the
-// one that the fleet's root key set last, else the default.
+// It runs last in each step, so everything that became due (up to SCHEDULE_STEP_JOBS jobs) or ended at the
+// same instant is in the queue before the discipline chooses. The discipline is the one this node was started
+// with, else the one last set by the fleet's root key, else the default.
 #ifndef NODE_CORE_SCHEDULE_DISPATCH_H
 #define NODE_CORE_SCHEDULE_DISPATCH_H
 
@@ -11,21 +11,21 @@
 struct schedule;
 
 enum {
-    DISPATCH_STEP_COUNT = 1024,           // moves in one step
-    DISPATCH_FORECAST_MS = 100,           // between two forecasts for those that came
-    DISPATCH_FROZEN_MS_MAX = 3600 * 1000, // frozen for so long at a stretch, it goes on to its end
+    DISPATCH_STEP_COUNT = 1024,           // maximum queue moves per step
+    DISPATCH_FORECAST_MS = 100,           // minimum interval between start-time forecasts
+    DISPATCH_FROZEN_MS_MAX = 3600 * 1000, // a run frozen this long without a break is resumed until it ends
 };
 
 struct dispatch {
     bool has_own_discipline;
-    bool has_newcomers;   // some that wait have no prediction
-    size_t entry_count;   // of the authority log, when its setting was read
-    uint64_t forecast_ms; // monotonic: none before
+    bool needs_forecast;  // some waiting entries have no predicted start yet
+    size_t entry_count;   // length of the authority log when the setting was last read
+    uint64_t forecast_ms; // monotonic time of the earliest next forecast
 };
 
-// `discipline`: this node's own; NULL: none.
-void dispatch_begin(struct schedule *schedule, const char *discipline);
-void dispatch_run(struct schedule *schedule);        // after every event
-void dispatch_keep_house(struct schedule *schedule); // each second
+// Initializes the run queue. `discipline` is this node's own setting, or NULL for the fleet's.
+void dispatch_init(struct schedule *schedule, const char *discipline);
+void dispatch_run(struct schedule *schedule);  // called after every event
+void dispatch_tick(struct schedule *schedule); // called once per second
 
 #endif

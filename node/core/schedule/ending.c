@@ -15,17 +15,18 @@
 #include <stdio.h>
 #include <string.h>
 
-static void look_for(struct run *run, const struct definition *definition)
+static void set_patterns(struct run *run, const struct definition *definition)
 {
-    log_look_for(&run->log, LOG_SUCCESS, definition ? definition->success_pattern : NULL);
-    log_look_for(&run->log, LOG_FAILURE, definition ? definition->failure_pattern : NULL);
+    log_set_pattern(&run->log, LOG_SUCCESS, definition ? definition->success_pattern : NULL);
+    log_set_pattern(&run->log, LOG_FAILURE, definition ? definition->failure_pattern : NULL);
 }
 
-// Those it was started with, also when the job was edited since: what it has said is not heard again.
-static void take_patterns(const struct schedule *schedule, const struct job *job, struct run *run)
+// Uses the patterns of the definition that the run started with, even if the job was edited since, because
+// output is scanned only once.
+static void load_patterns(const struct schedule *schedule, const struct job *job, struct run *run)
 {
     if (hash_equal(&run->start.definition, &job->spec.definition_id)) {
-        look_for(run, jobs_definition(schedule->jobs, job));
+        set_patterns(run, jobs_definition(schedule->jobs, job));
         return;
     }
     const struct table_record *record =
@@ -34,7 +35,7 @@ static void take_patterns(const struct schedule *schedule, const struct job *job
     struct definition definition = {0};
     if (record && record->kind == TABLE_RECORD_DEFINITION)
         table_record_definition(record, &arena, &definition);
-    look_for(run, &definition);
+    set_patterns(run, &definition);
 }
 
 void ending_prepare(struct schedule *schedule, struct run *run)
@@ -45,7 +46,7 @@ void ending_prepare(struct schedule *schedule, struct run *run)
     int64_t limit_ms = start_time_limit_ms(schedule->jobs, job, &run->key);
     run->limit_ms = limit_ms == INT64_MAX ? 0 : limit_ms;
     if (!run->log.offset)
-        take_patterns(schedule, job, run);
+        load_patterns(schedule, job, run);
 }
 
 void ending_tick(struct schedule *schedule, struct run *run)
@@ -57,31 +58,31 @@ void ending_tick(struct schedule *schedule, struct run *run)
     run->is_overdue = true;
 }
 
-static void judge_as(struct run *run, enum ledger_status status, const char *reason)
+static void set_result(struct run *run, enum ledger_status status, const char *reason)
 {
     run->ended.status = status;
     reason_copy(run->ended.reason, sizeof run->ended.reason, reason);
 }
 
-static void judge_output(struct run *run)
+static void check_output(struct run *run)
 {
     bool is_ok = run->ended.status == LEDGER_OK;
-    if (log_has_seen(&run->log, LOG_FAILURE))
-        judge_as(run, LEDGER_FAILED, REASON_CONST(FAILURE_PATTERN_FOUND));
-    else if (log_has_seen(&run->log, LOG_SUCCESS) && !is_ok)
-        judge_as(run, LEDGER_OK, REASON_CONST(SUCCESS_PATTERN_FOUND));
-    else if (run->log.patterns[LOG_SUCCESS] && !log_has_seen(&run->log, LOG_SUCCESS) && is_ok)
-        judge_as(run, LEDGER_FAILED, REASON_CONST(SUCCESS_PATTERN_MISSING));
+    if (log_has_match(&run->log, LOG_FAILURE))
+        set_result(run, LEDGER_FAILED, REASON_CONST(FAILURE_PATTERN_FOUND));
+    else if (log_has_match(&run->log, LOG_SUCCESS) && !is_ok)
+        set_result(run, LEDGER_OK, REASON_CONST(SUCCESS_PATTERN_FOUND));
+    else if (run->log.patterns[LOG_SUCCESS] && !log_has_match(&run->log, LOG_SUCCESS) && is_ok)
+        set_result(run, LEDGER_FAILED, REASON_CONST(SUCCESS_PATTERN_MISSING));
 }
 
-void ending_judge(struct run *run)
+void ending_apply(struct run *run)
 {
     const struct frame *ended = &run->ended;
     if (ended->kind != FRAME_ENDED || !run->started_ms || ended->status < LEDGER_CANCELLED ||
         run->is_cancelled)
         return;
     if (run->limit_ms && ended->ended_ms >= run->limit_ms)
-        judge_as(run, LEDGER_TIMEOUT, REASON_CONST(TOTAL_LIMIT));
+        set_result(run, LEDGER_TIMEOUT, REASON_CONST(TOTAL_LIMIT));
     else if (ended->status >= LEDGER_FAILED && !ended->signal && ended->exit_code >= 0)
-        judge_output(run);
+        check_output(run);
 }

@@ -1,11 +1,11 @@
-// ending.h - what its job makes of the end of a run, beyond what the runner can tell.
+// ending.h - applies a job's exit policy (total time limit and output patterns) to the runner's result.
 //
-// The runner knows one attempt and its exit code. The total limit spans waiting and all attempts
-// (job/start_time.h): a run that lives at its end is told to go as if cancelled, and is a timeout however it
-// exits. That follows from when it ended, so a new network process says the same.
+// The runner sees only one attempt and its exit code. The total limit covers waiting and all attempts
+// (job/start_time.h). A run that reaches it is terminated and counts as a timeout however it exits. This is
+// derived from the end time, so a restarted network process reaches the same result.
 //
-// A run that exits by itself is judged by its output (run/log.h): with the failure pattern in it, it has
-// failed; else the success pattern, where there is one, decides in place of the exit code.
+// A run that exits by itself is checked against its output (run/log.h). If the failure pattern matched, it
+// has failed. Otherwise the success pattern, if set, decides instead of the exit code.
 #ifndef NODE_CORE_SCHEDULE_ENDING_H
 #define NODE_CORE_SCHEDULE_ENDING_H
 
@@ -14,11 +14,11 @@
 struct run;
 struct schedule;
 
-// Before START is sent, and when a run is adopted: notes what it will be judged by.
+// Records the run's time limit and output patterns. Call before sending START, and when adopting a run.
 void ending_prepare(struct schedule *schedule, struct run *run);
-// Ends it when its total limit has come.
+// Terminates the run once its total time limit is reached.
 void ending_tick(struct schedule *schedule, struct run *run);
-// It has ended and all its output is heard: corrects status and reason in run->ended.
-void ending_judge(struct run *run);
+// Adjusts the status and reason in run->ended. Call after the run has ended and all its output has been read.
+void ending_apply(struct run *run);
 
 #endif

@@ -1,19 +1,17 @@
-// handover.h - the owner has another node carry out an attempt (rule 8); ownership/executor.h is the other
-// side.
+// handover.h - owner side of remote dispatch: has another node execute an attempt (rule 8).
+// ownership/executor.h is the executor's side.
 //
-//   it waits here, and a ping said      OFFER         WELCOME
-//   that another node has room  ------> OFFERED ------------+     NO_ROOM, silence: DECLINED, for a while
-//                                                           v
-//   it belongs elsewhere (job/placement.h) ------------> CLAIMED ---------------------> TOLD ------> its
-//   result
-//                                                          every keeper has the claim     START, again and
-//                                                          again
+//     queued here, and a ping shows   OFFER         WELCOME
+//     a free slot on another node  --> OFFERED ------+    NO_ROOM or no reply: DECLINED for a while
+//                                                    v
+//     placed elsewhere (job/placement.h) -------> CLAIMED -----------------> SENT ------> result
+//                                                   all replicas have the claim    START is repeated
 //
-// The claim names executor, generation and epoch, and the owner's own claim for that attempt is given up with
-// it. Nobody is told before the keepers know, so whoever takes the job later finds the claim and asks the
-// executor, who then says that it runs or gives it up for ever. The owner gets an attempt back in no other
-// way: when it is refused, or the executor starts anew, it takes the job again. An executor that dies may
-// have run it, so what follows is another attempt.
+// The claim names the executor, its generation and the epoch, and replaces the owner's own claim for that
+// attempt. START is sent only after the replicas have the claim, so any later owner finds the claim and
+// queries the executor, which then either reports the run or abandons it for good. That is the only way to
+// get an attempt back: if the executor refuses or restarts, the owner repeats its takeover. An executor that
+// dies may have run the attempt, so a new attempt follows.
 #ifndef NODE_CORE_SCHEDULE_HANDOVER_H
 #define NODE_CORE_SCHEDULE_HANDOVER_H
 
@@ -24,22 +22,24 @@ struct jobs_pending;
 struct schedule;
 
 enum {
-    HANDOVER_WAITED_MS = 500,     // what has waited for its turn so long may go elsewhere
-    HANDOVER_OFFER_COUNT = 64,    // looked at each second, from the head of the line
-    HANDOVER_DECLINED_MS = 10000, // who said no, or nothing, is not asked about that job for so long
-    HANDOVER_AGAIN_MS = 1000,     // doubled each time
-    HANDOVER_AGAIN_MS_MAX = 16000,
+    HANDOVER_WAITED_MS = 500,  // an attempt queued this long may be offered to another node
+    HANDOVER_OFFER_COUNT = 64, // queue entries considered per second, from the head
+    // A node that declined or did not reply gets no offer for that job for this long
+    HANDOVER_DECLINED_MS = 10000,
+    HANDOVER_RESEND_MS = 1000, // initial resend interval; doubles each time
+    HANDOVER_RESEND_MS_MAX = 16000,
     HANDOVER_PATIENCE_TRIES = 3,
 };
 
-enum handover_state { HANDOVER_OFFERED, HANDOVER_DECLINED, HANDOVER_CLAIMED, HANDOVER_TOLD };
+enum handover_state { HANDOVER_OFFERED, HANDOVER_DECLINED, HANDOVER_CLAIMED, HANDOVER_SENT };
 
 struct handover_item {
     enum handover_state state;
     struct ledger_claim claim;
-    int64_t since_ms;                   // wall: it could have started since then
-    uint64_t first_ticket, last_ticket; // among these writes is the claim; 0: the step has not ended
-    uint64_t next_ms;                   // monotonic: it is looked at again
+    int64_t since_ms; // wall time since which the attempt has been ready to start
+    // Range of write tickets that includes the claim; 0 until the step ends
+    uint64_t first_ticket, last_ticket;
+    uint64_t next_ms; // monotonic time of the next check
     uint32_t tries;
 };
 
@@ -50,14 +50,15 @@ struct handover {
 
 void handover_deinit(struct handover *handover);
 
-// An attempt is ready to start, whether this node has claimed it or not. True: it is another node's now, or
-// has its outcome because no node will do. False: it is to run here.
+// Chooses the node for a ready attempt, claimed or not. Returns true if it was dispatched, or closed because
+// no node is eligible; false if it should run here.
 bool handover_place(struct schedule *schedule, struct job *job, const struct jobs_pending *pending);
-void handover_offer(struct schedule *schedule); // each second
-void handover_tell(struct schedule *schedule);  // at the end of each step, when its claims are written
-// What goes on elsewhere or in parts is to end: all of it, or the due time with this run.
+// Offers queued attempts to idle nodes; called once per second
+void handover_offer(struct schedule *schedule);
+void handover_send(struct schedule *schedule); // sends dispatches; called after a step's claims are written
+// Cancels the job's remote attempts and tasks: all of them, or those of the due time with this `run`.
 void handover_cancel(struct schedule *schedule, struct job *job, const struct run_id *run);
-// The executor of the claim has answered. True: it refused, and the job has to be taken anew.
-bool handover_answered(struct schedule *schedule, struct job *job, const struct message_tell *tell);
+// Handles the executor's reply. Returns true if it refused, in which case the takeover must be repeated.
+bool handover_on_reply(struct schedule *schedule, struct job *job, const struct message_dispatch *tell);
 
 #endif

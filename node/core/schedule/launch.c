@@ -15,14 +15,14 @@
 #include "proto/frame.h"
 #include "proto/ids.h"
 
-void launch_show(struct schedule *schedule, struct job *job)
+void launch_send_definition(struct schedule *schedule, struct job *job)
 {
     if (!job->is_sent_to_runner)
         runner_feed_record(schedule->self, &job->spec.definition_id);
     job->is_sent_to_runner = true;
 }
 
-void launch_again(struct schedule *schedule, struct run *run)
+void launch_resend(struct schedule *schedule, struct run *run)
 {
     struct frame frame = {.kind = FRAME_START, .run = run->id, .start = run->start};
     frame.start.sent_boottime_ns = schedule->self->boottime_ns;
@@ -31,7 +31,7 @@ void launch_again(struct schedule *schedule, struct run *run)
         frame.start.clock_offset_ms = schedule->self->clock.correction_ms;
     ending_prepare(schedule, run);
     run->sent_ms = schedule->self->now_ms;
-    if (run->start.member.change) // the runner judges the node by its labels
+    if (run->start.member.change) // the runner needs the member's records to check its labels
         (void)comings_feed(schedule->causes, &run->start.cause_record);
     outbox_frame(&schedule->self->outbox, &frame);
 }
@@ -62,9 +62,9 @@ struct run *launch_run(struct schedule *schedule, struct job *job, const struct 
                                       .generation = generation};
     if (known_is_backfill(&run->key))
         run->start.cause = FRAME_BACKFILL;
-    if (known_has_happened(&run->key))
+    if (known_is_event(&run->key))
         (void)cause_describe(schedule->causes, job, &run->key, &run->start);
-    launch_show(schedule, job);
-    launch_again(schedule, run);
+    launch_send_definition(schedule, job);
+    launch_resend(schedule, run);
     return run;
 }

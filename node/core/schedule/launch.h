@@ -1,7 +1,7 @@
 // launch.h - asks the runner to start a run.
 //
-// START names the definition and the due time, never a command; the runner judges it by what is signed. What
-// comes of it is told by frames (run_events.h).
+// START names the definition and the due time, never a command; the runner verifies it against signed
+// records. The outcome arrives as frames (run_events.h).
 #ifndef NODE_CORE_SCHEDULE_LAUNCH_H
 #define NODE_CORE_SCHEDULE_LAUNCH_H
 
@@ -10,11 +10,12 @@ struct jobs_pending;
 struct run;
 struct schedule;
 
-// Sends START for this due time of the job. The attempt must be claimed. NULL: it has run here already.
+// Creates the run and sends START. The attempt must be claimed. Returns NULL if this node already has that
+// run.
 struct run *launch_run(struct schedule *schedule, struct job *job, const struct jobs_pending *pending);
-// The same START once more, as run->start says now.
-void launch_again(struct schedule *schedule, struct run *run);
-// The runner is shown the job's definition, unless it has seen one.
-void launch_show(struct schedule *schedule, struct job *job);
+// Sends START again, with the current contents of run->start.
+void launch_resend(struct schedule *schedule, struct run *run);
+// Sends the job's definition to the runner, unless one was sent before.
+void launch_send_definition(struct schedule *schedule, struct job *job);
 
 #endif

@@ -26,10 +26,10 @@ int64_t misfire_catch_up_ms(const struct definition *definition, int64_t usual_m
 int64_t misfire_window_ms(const struct definition *definition, const struct trigger_state *slot,
                           int64_t at_ms)
 {
-    assert(slot->trigger < definition->trigger_count); // the slots are those of this definition
+    assert(slot->trigger < definition->trigger_count); // trigger states always match the current definition
     const struct definition_trigger *trigger = &definition->triggers[slot->trigger];
     if (trigger->kind == DEFINITION_AT && trigger->expires_ms)
-        return (int64_t)trigger->expires_ms; // its deadline says it
+        return (int64_t)trigger->expires_ms; // the trigger's own deadline takes precedence
     return misfire_catch_up_ms(definition, MIN_OF(due_period_ms(slot->compiled, at_ms), HOUR_MS));
 }
 
@@ -78,7 +78,7 @@ uint64_t misfire_miss(struct schedule *schedule, struct job *job, struct trigger
         if (misfire_blackout(schedule, job, slot))
             continue;
         if (blackout_end_ms(slot->compiled, first_ms))
-            break; // it is not over
+            break; // the blackout has not ended yet
         int64_t before_ms = until_ms;
         if (due_next_blackout(slot->compiled, first_ms, &start_ms))
             before_ms = MIN_OF(before_ms, start_ms - 1);
@@ -87,7 +87,7 @@ uint64_t misfire_miss(struct schedule *schedule, struct job *job, struct trigger
     return missed;
 }
 
-// The last due time in (after, until] that lies in no blackout. False: there is none.
+// Finds the last due time in (after, until] that is outside any blackout. Returns false if there is none.
 static bool last_outside(const struct due *due, int64_t after_ms, int64_t until_ms, int64_t *ret_last_ms)
 {
     int64_t last_ms, start_ms;
@@ -101,7 +101,7 @@ static bool last_outside(const struct due *due, int64_t after_ms, int64_t until_
     return false;
 }
 
-// Of the due times in (after, until], so many as may wait: after which instant they lie.
+// Returns the time after which only the newest SCHEDULE_QUEUE_MAX due times of (after, until] remain.
 static int64_t newest_after_ms(const struct due *due, int64_t after_ms, int64_t until_ms)
 {
     int64_t last_ms = after_ms;
@@ -112,7 +112,7 @@ static int64_t newest_after_ms(const struct due *due, int64_t after_ms, int64_t 
     return last_ms;
 }
 
-// Due times after this, of those up to until_ms, are carried out.
+// Returns the cutoff for catch-up: due times after it, up to `until_ms`, will run.
 static int64_t run_after_ms(const struct schedule *schedule, const struct job *job,
                             const struct trigger_state *slot, int64_t first_ms, int64_t until_ms)
 {
@@ -133,7 +133,7 @@ void misfire_slot(struct schedule *schedule, struct job *job, struct trigger_sta
         blackout_end_ms(slot->compiled, first_ms))
         return;
     int64_t after_ms = run_after_ms(schedule, job, slot, first_ms, late_ms);
-    assert(after_ms >= slot->cursor.decided_ms); // nothing is decided twice
+    assert(after_ms >= slot->cursor.decided_ms); // no due time is decided twice
     uint64_t passed = misfire_miss(schedule, job, slot, MIN_OF(after_ms, late_ms));
     passed += due_count_between(slot->compiled, slot->cursor.decided_ms, late_ms, UINT32_MAX, &last_ms);
     story_add(schedule->self, job, NULL, REASON_LOG_CAUGHT_UP, passed);

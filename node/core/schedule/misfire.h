@@ -1,12 +1,11 @@
-// misfire.h - misfires, due times that passed without anybody: which still run, what becomes of the rest.
+// misfire.h - misfire policy: decides which due times that passed without a run are caught up.
 //
-//   skipped  they lay in a blackout: one verdict for the stretch, written when it is over
-//   missed   no node was there, and the job does not catch up on them
-//   claimed  by schedule.c, which begins where this room stops: the last one that was missed, or all of
-//            them, but none older than the window and no more than may wait
+//     skipped  in a blackout; one skip record for the range, written when the blackout ends
+//     missed   no node was available, and the job does not catch up on them
+//     claimed  left to schedule.c: the latest missed due time or all of them, limited by
+//              the catch-up window and the queue size
 //
-// What lies in a blackout is never caught up. A step of the clock and a sleep are no different from an
-// outage.
+// Due times in a blackout are never caught up. Clock steps and suspends are treated like any other outage.
 #ifndef NODE_CORE_SCHEDULE_MISFIRE_H
 #define NODE_CORE_SCHEDULE_MISFIRE_H
 
@@ -19,24 +18,26 @@ struct trigger_state;
 struct known_key;
 struct schedule;
 
-// How long something that was missed may still run: as the definition says, or the usual time; 0: not at all.
+// Returns the job's catch-up window: its own setting, else `usual_ms`. Returns 0 if the job never catches up.
 int64_t misfire_catch_up_ms(const struct definition *definition, int64_t usual_ms);
-// How far back a missed due time is still caught up.
+// Returns how long after a due time of this trigger it can still be caught up.
 int64_t misfire_window_ms(const struct definition *definition, const struct trigger_state *slot,
                           int64_t at_ms);
-// How late a start may be, caught up or not. `slot`: of the due time; NULL: there is none to catch up.
+// Returns the maximum lateness of a start, at least one minute. `slot` is the due time's trigger, or NULL if
+// catch-up does not apply.
 int64_t misfire_late_ms(const struct definition *definition, const struct trigger_state *slot, int64_t at_ms);
-// Wall time after which a first attempt of it does not begin any more, as the runner would not have it;
-// INT64_MAX: it is not of the calendar.
+// Returns the wall time after which the runner rejects a first attempt as too late, or INT64_MAX for a
+// non-calendar occurrence.
 int64_t misfire_latest_ms(const struct schedule *schedule, const struct job *job,
                           const struct known_key *key);
-// Settles all that passed and does not run any more.
+// Records the trigger's past due times that will not be caught up as missed or skipped.
 void misfire_slot(struct schedule *schedule, struct job *job, struct trigger_state *slot);
-// Due times up to until_ms that nobody claimed are missed, but for those in a blackout. Returns how many
-// were.
+// Records unclaimed due times up to `until_ms` as missed, except those in a blackout. Returns the number
+// missed.
 uint64_t misfire_miss(struct schedule *schedule, struct job *job, struct trigger_state *slot,
                       int64_t until_ms);
-// Settles the stretch of due times in a blackout that comes next, if that is over. False: there is none.
+// Records the next due times as skipped if they lie in a blackout that has ended. Returns false if there are
+// none.
 bool misfire_blackout(struct schedule *schedule, struct job *job, struct trigger_state *slot);
 
 #endif

@@ -1,4 +1,4 @@
-// queue_view.h - the run queue of this node as people are shown it, with predictions made for the moment.
+// queue_view.h - lists this node's run queue for display, with current predictions of start and end times.
 #ifndef NODE_CORE_SCHEDULE_QUEUE_VIEW_H
 #define NODE_CORE_SCHEDULE_QUEUE_VIEW_H
 
@@ -12,13 +12,14 @@ enum {
 };
 
 struct queue_view {
-    const char *job; // its runs alone; "": all
-    uint32_t limit;  // of turns; 0: the default
-    // Called with a reply.queue, then with each reply.turn, which live as long as the call.
-    void (*tell)(void *context, struct control_reply *reply);
+    const char *job; // list only this job's runs, or "" for all
+    uint32_t limit;  // maximum entries, or 0 for the default
+    // Called with the node summary (reply.queue), then with each entry (reply.turn). Replies are valid only
+    // during the call.
+    void (*emit)(void *context, struct control_reply *reply);
     void *context;
 };
 
-void queue_view_tell(const struct schedule *schedule, const struct queue_view *view);
+void queue_view_list(const struct schedule *schedule, const struct queue_view *view);
 
 #endif

@@ -38,7 +38,7 @@ bool recovery_order_is_for_me(const struct schedule *schedule, const struct orde
     return !order->target_count || node_id_is_among(&schedule->self->id, order->targets, order->target_count);
 }
 
-static bool means_due(const struct order *order, const struct known_due *due)
+static bool targets_due(const struct order *order, const struct known_due *due)
 {
     bool is_of_all = memcmp(&order->run, &(struct run_id){{0}}, sizeof order->run) == 0;
     for (size_t i = 0; !is_of_all && i < due->attempt_count; i++)
@@ -56,27 +56,28 @@ bool recovery_is_cancelled(const struct schedule *schedule, const struct job *jo
         recovery_order_job(order, name);
         if (order->action == ORDER_CANCEL && !table_order_is_denied(row) &&
             recovery_order_is_for_me(schedule, order) && order->life == job->life &&
-            strcmp(name, job->name) == 0 && means_due(order, due) && stamp_wall_ms(order->stamp) >= since_ms)
+            strcmp(name, job->name) == 0 && targets_due(order, due) &&
+            stamp_wall_ms(order->stamp) >= since_ms)
             return true;
     }
     return false;
 }
 
-enum fate { FATE_GOES_ON, FATE_GIVEN_UP, FATE_LOST };
+enum fate { FATE_RUNNING, FATE_ABANDONED, FATE_LOST };
 
-struct plan { // what is to be done about one due time
+struct plan { // how to recover one due time
     struct known_key key;
-    const struct known_attempt *open; // NULL: the attempt to follow was not claimed yet
+    const struct known_attempt *open; // the open attempt, or NULL if the next one is not claimed yet
     uint32_t attempt;
-    int64_t since_ms, start_ms; // it waits since then, and starts not before
-    int64_t first_ms;           // nor would it have on any other node before this; lateness counts from here
+    int64_t since_ms, start_ms; // when the wait began, and the earliest start
+    int64_t first_ms;           // earliest start on any node; lateness is measured from here
     enum fate fate;
     bool may_have_run;
-    bool ends_machines; // ledger/retry.h
-    struct retry_machines ended;
+    bool is_quarantined; // the due time has crashed two nodes; see ledger/retry.h
+    struct retry_crashes crashed;
     bool is_after_loss;
-    int64_t queued_ms;    // it was waiting for its turn here since then, and goes on with that; 0: no
-    bool is_beyond_limit; // the attempt to follow would begin after the total limit
+    int64_t queued_ms;    // when the attempt was first queued here, which is kept; 0 if never
+    bool is_beyond_limit; // the next attempt would start after the total time limit
 };
 
 static bool is_reported(const struct schedule *schedule, const struct job *job,
@@ -86,26 +87,28 @@ static bool is_reported(const struct schedule *schedule, const struct job *job,
            !fleet_is_gone(schedule->fleet, &attempt->executor);
 }
 
-// Some attempt of it runs or waits here, or runs where it was reported or handed over to, or in parts.
-static bool goes_on(const struct schedule *schedule, const struct job *job, const struct known_due *due)
+// Returns true if the due time is in progress: pending or running here, running on a live remote executor, or
+// fanned out.
+static bool is_in_progress(const struct schedule *schedule, const struct job *job,
+                           const struct known_due *due)
 {
     for (size_t i = 0; i < due->attempt_count; i++) {
         const struct known_attempt *attempt = &due->attempts[i];
-        bool is_mine = node_id_equal(&attempt->executor, &schedule->self->id);
+        bool is_local = node_id_equal(&attempt->executor, &schedule->self->id);
         if (attempt->status == LEDGER_OPEN &&
-            (is_mine ? runs_has(schedule->runs, &attempt->run) : is_reported(schedule, job, attempt)))
+            (is_local ? runs_has(schedule->runs, &attempt->run) : is_reported(schedule, job, attempt)))
             return true;
     }
-    return known_find_begun(due) || schedule_is_waiting(job, &due->key);
+    return known_find_fanout(due) || schedule_is_waiting(job, &due->key);
 }
 
-// What became of an attempt without a result, as its owner sees it. Its executor gave it up by answering
-// the take without running it, by sleeping, or by starting anew; or it died, perhaps while running it.
-static enum fate judge_attempt(const struct schedule *schedule, const struct known_attempt *attempt)
+// Classifies an attempt without a result. If its executor is dead, it may have run and is lost. Otherwise the
+// executor abandoned it in a takeover, suspend or restart.
+static enum fate classify_attempt(const struct schedule *schedule, const struct known_attempt *attempt)
 {
-    bool is_mine = node_id_equal(&attempt->executor, &schedule->self->id);
+    bool is_local = node_id_equal(&attempt->executor, &schedule->self->id);
     assert(attempt->status == LEDGER_OPEN);
-    return !is_mine && fleet_is_gone(schedule->fleet, &attempt->executor) ? FATE_LOST : FATE_GIVEN_UP;
+    return !is_local && fleet_is_gone(schedule->fleet, &attempt->executor) ? FATE_LOST : FATE_ABANDONED;
 }
 
 static int64_t window_ms(const struct schedule *schedule, const struct job *job, const struct plan *plan)
@@ -113,7 +116,7 @@ static int64_t window_ms(const struct schedule *schedule, const struct job *job,
     const struct known_key *key = &plan->key;
     bool may_be_missed = (plan->open || plan->is_after_loss) && key->trigger < job->trigger_count &&
                          job->triggers[key->trigger].compiled;
-    if (known_has_happened(key)) // a boot counts from the boot, and the agent may come up much later
+    if (known_is_event(key)) // boot triggers get longer, as the agent may start long after the boot
         return cause_kind(schedule->causes, job, key->trigger) == FRAME_BOOT ? CAUSE_BOOT_MS : CAUSE_LATE_MS;
     if (known_is_backfill(key))
         return LIMIT_ORDER_MS_MAX;
@@ -121,7 +124,8 @@ static int64_t window_ms(const struct schedule *schedule, const struct job *job,
                            may_be_missed ? &job->triggers[key->trigger] : NULL, key->due_ms);
 }
 
-// One that nobody has claimed yet: it will be caught up instead.
+// Returns true if a later due time of the trigger has passed, even an unclaimed one, and will be caught up
+// instead.
 static bool has_later(const struct schedule *schedule, const struct job *job, const struct plan *plan)
 {
     const struct due *due =
@@ -133,16 +137,16 @@ static bool has_later(const struct schedule *schedule, const struct job *job, co
            !due_is_blacked_out(due, later_ms, &end_ms);
 }
 
-// A later due time of the same trigger has passed as well: of those that were not carried out the last
-// is run, unless the job catches up on all.
-static bool is_overtaken(const struct schedule *schedule, const struct job *job, const struct plan *plan)
+// Returns true if a later due time of the same trigger supersedes this one. Only the latest is caught up,
+// unless the job catches up on all.
+static bool is_superseded(const struct schedule *schedule, const struct job *job, const struct plan *plan)
 {
     const struct definition *definition = jobs_definition(schedule->jobs, job);
     if (definition->catch_up == DEFINITION_CATCH_UP_ALL || definition->busy == DEFINITION_BUSY_ALLOW ||
         plan->attempt > 1)
         return false;
-    for (size_t i = 0; i < job->known.count; i++) {
-        const struct known_key *other = &job->known.items[i].key;
+    for (size_t i = 0; i < job->attempts.count; i++) {
+        const struct known_key *other = &job->attempts.items[i].key;
         if (other->trigger == plan->key.trigger && other->schedule_version == plan->key.schedule_version &&
             other->due_ms > plan->key.due_ms && other->due_ms <= schedule->self->wall_ms &&
             hash_is_zero(&other->cause) && hash_is_zero(&plan->key.cause))
@@ -151,9 +155,9 @@ static bool is_overtaken(const struct schedule *schedule, const struct job *job,
     return has_later(schedule, job, plan);
 }
 
-// Which verdict ends a due time that is not claimed again; open: claim it again.
-static enum ledger_status verdict_of(const struct schedule *schedule, const struct job *job,
-                                     const struct known_due *due, const struct plan *plan)
+// Returns the status with which to close the due time, or LEDGER_OPEN if it should be claimed again.
+static enum ledger_status closing_status(const struct schedule *schedule, const struct job *job,
+                                         const struct known_due *due, const struct plan *plan)
 {
     bool is_current =
         plan->key.schedule_version == job->spec.schedule_version || plan->key.trigger == OCCURRENCE_ORDER;
@@ -161,18 +165,18 @@ static enum ledger_status verdict_of(const struct schedule *schedule, const stru
     bool is_too_late =
         plan->is_beyond_limit ||
         (!plan->queued_ms && plan->first_ms + window_ms(schedule, job, plan) < schedule->self->wall_ms) ||
-        start_time_is_over(schedule->jobs, job, &plan->key);
+        start_time_is_expired(schedule->jobs, job, &plan->key);
     enum ledger_status given_up = plan->may_have_run ? LEDGER_LOST : LEDGER_MISSED;
     if (recovery_is_cancelled(schedule, job, due, plan->since_ms))
         return LEDGER_CANCELLED;
-    if (plan->ends_machines)
+    if (plan->is_quarantined)
         return LEDGER_LOST;
     if (plan->may_have_run && (is_too_late || definition->on_lost == DEFINITION_ON_LOST_REPORT ||
                                known_last_attempt(due) >= retry_attempts_max(definition)))
         return LEDGER_LOST;
     if (!is_current || is_too_late || known_last_attempt(due) >= LIMIT_ATTEMPT_MAX)
         return LEDGER_MISSED;
-    return !plan->queued_ms && is_overtaken(schedule, job, plan) ? given_up : LEDGER_OPEN;
+    return !plan->queued_ms && is_superseded(schedule, job, plan) ? given_up : LEDGER_OPEN;
 }
 
 static void close_due(struct schedule *schedule, struct job *job, const struct plan *plan,
@@ -182,13 +186,14 @@ static void close_due(struct schedule *schedule, struct job *job, const struct p
     assert(plan->open || plan->attempt > 1);
     if (status == LEDGER_CANCELLED)
         reason = reason_make(REASON_RETRY_CANCELLED, plan->attempt);
-    else if (plan->ends_machines)
-        reason = reason_make(REASON_RETRY_QUARANTINED, fleet_node_name(schedule->fleet, &plan->ended.ids[0]),
-                             fleet_node_name(schedule->fleet, &plan->ended.ids[1]));
+    else if (plan->is_quarantined)
+        reason =
+            reason_make(REASON_RETRY_QUARANTINED, fleet_node_name(schedule->fleet, &plan->crashed.ids[0]),
+                        fleet_node_name(schedule->fleet, &plan->crashed.ids[1]));
     else if (status == LEDGER_MISSED && plan->is_beyond_limit)
         reason = reason_make(REASON_RETRY_AFTER_TOTAL_LIMIT, plan->attempt);
-    else if (status == LEDGER_MISSED && start_time_is_over(schedule->jobs, job, &plan->key))
-        reason_append(&reason, start_time_why_over(schedule->jobs, job, &plan->key));
+    else if (status == LEDGER_MISSED && start_time_is_expired(schedule->jobs, job, &plan->key))
+        reason_append(&reason, start_time_why_expired(schedule->jobs, job, &plan->key));
     else if (!plan->open && plan->key.schedule_version != job->spec.schedule_version)
         reason = reason_make(REASON_RETRY_SCHEDULE_CHANGED, plan->attempt);
     else if (plan->attempt > 1 && plan->fate != FATE_LOST)
@@ -199,12 +204,12 @@ static void close_due(struct schedule *schedule, struct job *job, const struct p
     schedule_close(schedule, job, &plan->key, status, reason.packed);
 }
 
-// An attempt that never ran keeps its number, whoever carries it out: only what may have run counts.
+// Claims the due time again. The attempt number increases only if the previous attempt may have run.
 static void claim_again(struct schedule *schedule, struct job *job, const struct plan *plan)
 {
     uint32_t attempt = plan->attempt + plan->may_have_run;
-    enum frame_cause cause = plan->key.trigger == OCCURRENCE_ORDER ? FRAME_ORDERED
-                             : known_has_happened(&plan->key)
+    enum frame_cause cause = plan->key.trigger == OCCURRENCE_ORDER ? FRAME_MANUAL
+                             : known_is_event(&plan->key)
                                  ? cause_kind(schedule->causes, job, plan->key.trigger)
                              : attempt > 1                              ? FRAME_RETRY
                              : plan->start_ms < schedule->self->wall_ms ? FRAME_CATCH_UP
@@ -212,7 +217,7 @@ static void claim_again(struct schedule *schedule, struct job *job, const struct
     struct jobs_pending pending = {.key = plan->key,
                                    .attempt = attempt,
                                    .start_ms = MAX_OF(MAX_OF(plan->start_ms, schedule->self->wall_ms),
-                                                      plan->key.due_ms), // the clock may have fallen back
+                                                      plan->key.due_ms), // the clock may have been set back
                                    .cause = (uint8_t)cause};
     if (plan->queued_ms) {
         pending.start_ms = MAX_OF(plan->queued_ms, plan->key.due_ms);
@@ -221,19 +226,19 @@ static void claim_again(struct schedule *schedule, struct job *job, const struct
     schedule_attempt(schedule, job, &pending);
 }
 
-static void carry_out(struct schedule *schedule, struct job *job, const struct known_due *due,
-                      const struct plan *plan)
+static void execute_plan(struct schedule *schedule, struct job *job, const struct known_due *due,
+                         const struct plan *plan)
 {
-    enum ledger_status status = verdict_of(schedule, job, due, plan);
+    enum ledger_status status = closing_status(schedule, job, due, plan);
     const struct known_attempt *ended = known_last_ended(due);
     if (plan->fate == FATE_LOST)
         story_add(schedule->self, job, &plan->key, REASON_LOG_EXECUTOR_DIED,
                   fleet_node_name(schedule->fleet, &plan->open->executor), plan->attempt);
     if (status != LEDGER_OPEN) {
-        // Else it has an outcome, and nothing that waits. What comes after the job is told that none follows.
-        // So is the whole of a part.
-        if (plan->open || plan->ends_machines || plan->is_beyond_limit ||
-            jobs_is_part(job, &plan->key.target))
+        // Otherwise the due time already has an outcome and nothing waits on it. The record tells dependent
+        // jobs, or a task's fan-out run, that no retry will follow.
+        if (plan->open || plan->is_quarantined || plan->is_beyond_limit ||
+            jobs_is_task(job, &plan->key.target))
             close_due(schedule, job, plan, status);
         return;
     }
@@ -241,8 +246,8 @@ static void carry_out(struct schedule *schedule, struct job *job, const struct k
     if (!plan->open)
         story_add(schedule->self, job, &plan->key, REASON_LOG_RETRY, plan->attempt, ended->number,
                   ledger_status_text(ended->status));
-    if (due->queued_ms) // it counts for this claim alone
-        known_find(&job->known, &plan->key)->queued_ms = 0;
+    if (due->queued_ms) // the saved queue time applies to one claim only
+        known_find(&job->attempts, &plan->key)->queued_ms = 0;
     claim_again(schedule, job, plan);
 }
 
@@ -254,8 +259,8 @@ static int64_t first_claim_ms(const struct known_due *due)
     return first_ms;
 }
 
-// Above the cursor: its claim came after this node had promised the job to somebody, and reserves nothing. It
-// is claimed with those around it.
+// Returns true if the due time is beyond the cursor. Its claim arrived after this node's promise and reserves
+// nothing, so it will be claimed in the normal sequence.
 static bool is_undecided(const struct job *job, const struct known_key *key)
 {
     for (size_t i = 0; i < job->trigger_count; i++)
@@ -268,32 +273,32 @@ static bool is_refuted(const void *context, const struct known_attempt *attempt)
 {
     const struct fleet *fleet = context;
     const struct members_node *member = gossip_find(fleet->gossip, &attempt->executor);
-    bool has_stayed = member && members_is_trusted(member) && member->generation == attempt->generation;
-    return has_stayed || fleet_is_expelled(fleet, &attempt->executor);
+    bool is_same_process = member && members_is_trusted(member) && member->generation == attempt->generation;
+    return is_same_process || fleet_is_expelled(fleet, &attempt->executor);
 }
 
-struct retry_machines recovery_machines(const struct schedule *schedule)
+struct retry_crashes recovery_crash_context(const struct schedule *schedule)
 {
-    return (struct retry_machines){.is_refuted = is_refuted, .context = schedule->fleet};
+    return (struct retry_crashes){.is_refuted = is_refuted, .context = schedule->fleet};
 }
 
-// A part is never late, nor does it wait for more than its retry: the whole was let in. False: that is not
-// this node's to carry out, or not any more.
-static bool plan_part(const struct schedule *schedule, const struct job *job, bool is_retry,
+// Adjusts the plan for a task, which is never too late because its fan-out run was already admitted. Returns
+// false if this node is not running that fan-out run.
+static bool plan_task(const struct schedule *schedule, const struct job *job, bool is_retry,
                       struct plan *plan)
 {
-    const struct known_key key = known_whole_of(&plan->key);
-    const struct known_due *whole = known_find(&job->known, &key);
+    const struct known_key key = known_parent_of(&plan->key);
+    const struct known_due *fanout = known_find(&job->attempts, &key);
     if (!is_retry)
         plan->start_ms = plan->first_ms = schedule->self->wall_ms;
     plan->queued_ms = MAX_OF(plan->start_ms, schedule->self->wall_ms);
-    return whole && known_find_begun(whole);
+    return fanout && known_find_fanout(fanout);
 }
 
 void recovery_of_due(struct schedule *schedule, struct job *job, const struct known_due *due)
 {
     const struct known_attempt *open = known_open_attempt(due), *ended = known_last_ended(due);
-    struct plan plan = {.key = due->key, .fate = FATE_GIVEN_UP};
+    struct plan plan = {.key = due->key, .fate = FATE_ABANDONED};
     bool has_time = due->key.due_ms && !known_is_backfill(&due->key);
     struct retry retry;
     if (retry_find(jobs_definition(schedule->jobs, job), due, &retry)) {
@@ -304,7 +309,8 @@ void recovery_of_due(struct schedule *schedule, struct job *job, const struct kn
         plan.is_beyond_limit = MAX_OF(retry.start_ms, schedule->self->wall_ms) >=
                                start_time_limit_ms(schedule->jobs, job, &due->key);
         plan.is_after_loss = has_time && ended && ended->status == LEDGER_LOST;
-        if (plan.is_after_loss) // the loss may be noticed long after others ran it, and forgot that they did
+        // Count from the due time: a late rerun could repeat a run that peers have forgotten
+        if (plan.is_after_loss)
             plan.first_ms =
                 MIN_OF(plan.first_ms, start_time_first_ms(schedule->jobs, job, &due->key, due->key.due_ms));
     } else if (due->status == LEDGER_OPEN && open) {
@@ -318,30 +324,30 @@ void recovery_of_due(struct schedule *schedule, struct job *job, const struct kn
         return;
     }
     assert(plan.attempt > 0);
-    bool stands_still = !plan.open && (job->spec.is_paused || job->spec.is_denied);
-    if (stands_still || is_undecided(job, &due->key) || goes_on(schedule, job, due))
+    bool is_suspended = !plan.open && (job->spec.is_paused || job->spec.is_denied);
+    if (is_suspended || is_undecided(job, &due->key) || is_in_progress(schedule, job, due))
         return;
-    if (!job->spec.is_per_node && known_is_news(&job->known, due, &job->tenure.epoch)) {
-        owner_look_later(schedule->jobs, job);
+    if (!job->spec.is_per_node && known_is_unqueried(&job->attempts, due, &job->tenure.epoch)) {
+        owner_recheck_later(schedule->jobs, job);
         return;
     }
-    if (plan.open && whole_take_up(schedule, job, due, plan.attempt))
+    if (plan.open && whole_resume(schedule, job, due, plan.attempt))
         return;
     if (plan.open)
-        plan.fate = judge_attempt(schedule, plan.open);
+        plan.fate = classify_attempt(schedule, plan.open);
     if (plan.open && node_id_equal(&plan.open->epoch.node, &schedule->self->id))
         plan.queued_ms = due->queued_ms;
-    if (jobs_is_part(job, &due->key.target) && !plan_part(schedule, job, ended != NULL, &plan))
+    if (jobs_is_task(job, &due->key.target) && !plan_task(schedule, job, ended != NULL, &plan))
         return;
     plan.may_have_run = plan.fate == FATE_LOST && plan.first_ms <= schedule->self->wall_ms;
-    plan.ended = recovery_machines(schedule);
-    plan.ends_machines = retry_ends_machines(due, plan.may_have_run ? plan.open : NULL, &plan.ended);
-    carry_out(schedule, job, due, &plan);
+    plan.crashed = recovery_crash_context(schedule);
+    plan.is_quarantined = retry_is_poison(due, plan.may_have_run ? plan.open : NULL, &plan.crashed);
+    execute_plan(schedule, job, due, &plan);
 }
 
 bool recovery_known(struct schedule *schedule, struct job *job, const struct known_key *key)
 {
-    const struct known_due *due = known_find(&job->known, key);
+    const struct known_due *due = known_find(&job->attempts, key);
     if (due && !schedule_is_waiting(job, key))
         recovery_of_due(schedule, job, due);
     return due != NULL;
@@ -349,7 +355,7 @@ bool recovery_known(struct schedule *schedule, struct job *job, const struct kno
 
 void recovery_after_end(struct schedule *schedule, struct job *job, const struct known_key *key)
 {
-    const struct known_due *due = known_find(&job->known, key);
+    const struct known_due *due = known_find(&job->attempts, key);
     struct retry retry;
     if (due && due->status != LEDGER_OK && retry_find(jobs_definition(schedule->jobs, job), due, &retry))
         recovery_of_due(schedule, job, due);

@@ -1,8 +1,8 @@
-// recovery.h - failover of single due times: those that wait for a run and have nobody who sees to it.
+// recovery.h - failover and retry of individual due times that need a run but have none in progress.
 //
-// A claim whose executor died, slept, was restarted or gave it up by answering a take; a failed attempt that
-// is to be followed by another (ledger/retry.h). Their owner, as soon as it is owner, claims them anew for
-// itself, or closes them with a verdict: too late, overtaken, cancelled, or too often lost.
+// This covers claims whose executor died, was suspended, restarted or abandoned them in a takeover, and
+// failed attempts that are due for a retry (ledger/retry.h). The owner either claims the due time again or
+// closes it with a skip record: too late, superseded, cancelled or lost too often.
 #ifndef NODE_CORE_SCHEDULE_RECOVERY_H
 #define NODE_CORE_SCHEDULE_RECOVERY_H
 
@@ -15,23 +15,24 @@ struct job;
 struct known_due;
 struct known_key;
 struct order;
-struct retry_machines;
+struct retry_crashes;
 struct schedule;
 
-// Sees to one due time that this node's ledger knows, where that is called for. The job is owned here.
+// Claims again or closes one known due time, if it needs that. This node must own the job.
 void recovery_of_due(struct schedule *schedule, struct job *job, const struct known_due *due);
-// False: nobody has claimed this due time. Else it is seen to, whoever did.
+// Recovers the due time if any node has claimed it. Returns false if it is unclaimed.
 bool recovery_known(struct schedule *schedule, struct job *job, const struct known_key *key);
-// A run of it has ended: another attempt may follow.
+// Schedules a retry if one is wanted. Called when a run of the due time has ended.
 void recovery_after_end(struct schedule *schedule, struct job *job, const struct known_key *key);
 
-void recovery_order_job(const struct order *order, char name[NAME_JOB_ROOM]); // "namespace/name"
-// Does it name this node, or no nodes at all?
+void recovery_order_job(const struct order *order, char name[NAME_JOB_ROOM]); // writes "namespace/name"
+// Returns true if the request targets this node or has no targets.
 bool recovery_order_is_for_me(const struct schedule *schedule, const struct order *order);
 
-// Who is still the process it was has not gone down, and who was expelled does not count.
-struct retry_machines recovery_machines(const struct schedule *schedule);
-// Did a person cancel what waits of this due time, since this wall time?
+// Returns the context for counting nodes that died during a run. Nodes that never restarted or were expelled
+// are not counted.
+struct retry_crashes recovery_crash_context(const struct schedule *schedule);
+// Returns true if a user has requested cancellation of this due time at or after `since_ms`.
 bool recovery_is_cancelled(const struct schedule *schedule, const struct job *job,
                            const struct known_due *due, int64_t since_ms);
 

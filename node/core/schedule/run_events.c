@@ -31,19 +31,19 @@
 #include <stdio.h>
 
 enum {
-    RUNS_START_AGAIN_MS = 3000, // no answer to START: ask again
-    RUNS_TICK_MS = 100,         // hundreds may live, and each says and does many things
-    RUNS_OUTPUT_WAIT_MS = 2000, // after the end, for a pipe somebody else still holds
-    RUNS_RULE_DUE = 4,          // of the runner: it is not due, or too late
+    RUNS_START_AGAIN_MS = 3000, // resend interval for an unanswered START
+    RUNS_TICK_MS = 100,         // minimum interval between scans of the runs, which may number hundreds
+    RUNS_OUTPUT_WAIT_MS = 2000, // wait after exit for output from a child that still holds the pipe
+    RUNS_RULE_DUE = 4,          // the runner's denial rule for "not due, or too late"
 };
 
-bool run_events_show_ends(struct schedule *schedule, const struct hash *cause)
+bool run_events_send_upstream(struct schedule *schedule, const struct hash *cause)
 {
     for (size_t i = 0; i < schedule->runs->count; i++) {
         const struct run *run = schedule->runs->items[i];
         const struct job *job = jobs_find(schedule->jobs, run->job);
-        if (job && known_has_happened(&run->key) && hash_equal(&run->key.cause, cause))
-            return ends_show(schedule->causes, job, &run->key);
+        if (job && known_is_event(&run->key) && hash_equal(&run->key.cause, cause))
+            return ends_prove(schedule->causes, job, &run->key);
     }
     return false;
 }
@@ -56,21 +56,21 @@ static struct reason explain_result(const struct schedule *schedule, const struc
     reason_append(&reason, run->ended.reason);
     if (known_is_backfill(&run->key))
         reason_append(&reason, REASON_CONST(BACKFILL));
-    else if (job && known_has_happened(&run->key))
+    else if (job && known_is_event(&run->key))
         reason_append(&reason, cause_explain(schedule->causes, job, &run->key).packed);
     reason_append(&reason, admission_explain(job, run).packed);
     return reason;
 }
 
-// NULL: the job is gone, or has another life by now.
+// Returns the run's job, or NULL if it was deleted or recreated.
 static struct job *job_of(const struct schedule *schedule, const struct run *run)
 {
     struct job *job = jobs_find(schedule->jobs, run->job);
     return job && job->life == run->life ? job : NULL;
 }
 
-// Of a run that leaves no result here. Whoever waited for it to end has its turn.
-static void let_go(struct schedule *schedule, struct run *run, struct job *job)
+// Removes a run without writing a result, and wakes the job so that waiting runs can start.
+static void discard_run(struct schedule *schedule, struct run *run, struct job *job)
 {
     assert(!job || (job->run_count > 0 && run->life == job->life));
     runs_remove(schedule->runs, run);
@@ -78,38 +78,39 @@ static void let_go(struct schedule *schedule, struct run *run, struct job *job)
         return;
     runs_uncount(job);
     schedule_wake(schedule, job);
-    jobs_forget_if_gone(schedule->jobs, job);
+    jobs_free_if_deleted(schedule->jobs, job);
 }
 
-// Its result would be taken for that of the run to come.
-static bool finish_false(struct schedule *schedule, struct run *run, struct job *job)
+// Discards a run that a clock jump started early, and returns true if it was one. Its result would be
+// mistaken for that of the real run.
+static bool discard_if_premature(struct schedule *schedule, struct run *run, struct job *job)
 {
     const struct known_key key = run->key;
-    if (!runs_is_unborn(schedule->runs, &key))
+    if (!runs_is_future(schedule->runs, &key))
         return false;
     story_add(schedule->self, job, &key, REASON_LOG_WRONG_CLOCK_RUN_ENDED,
               ledger_status_text(run->ended.status));
     answer_run_ended(schedule->answers, &run->id);
     runs_acknowledge(schedule->runs, &run->id, 1);
     if (job)
-        known_remove(&job->known, &key); // or somebody who takes the job would judge its claim
-    let_go(schedule, run, job);
+        known_remove(&job->attempts, &key); // or a later owner would act on its claim
+    discard_run(schedule, run, job);
     return true;
 }
 
-// `run` is gone after that.
-static void finish(struct schedule *schedule, struct run *run)
+// Writes the run's result and frees `run`.
+static void finish_run(struct schedule *schedule, struct run *run)
 {
     const struct frame *ended = &run->ended;
     const struct known_key key = run->key;
     assert(run->state == RUN_ENDED);
-    ending_judge(run);
+    ending_apply(run);
     enum ledger_status status = ended->kind == FRAME_DENIED ? LEDGER_DENIED : ended->status;
     if (run->is_cancelled && status != LEDGER_OK && status != LEDGER_DENIED)
         status = LEDGER_CANCELLED;
     log_flush(schedule->runs, &run->log);
     struct job *job = job_of(schedule, run);
-    if (finish_false(schedule, run, job))
+    if (discard_if_premature(schedule, run, job))
         return;
     const struct reason reason = explain_result(schedule, job, run);
     struct ledger_result result = {.occurrence = known_occurrence(run->job, run->life, &key),
@@ -128,10 +129,10 @@ static void finish(struct schedule *schedule, struct run *run)
                                    .definition = run->start.definition,
                                    .usage = admission_usage(schedule, run)};
     if (job)
-        ledger_writer_note_result(job, &result, &schedule->self->id);
+        ledger_writer_apply_result(job, &result, &schedule->self->id);
     runs_end(schedule->runs, run);
-    if (!job || !coalesce_end(schedule->runs, job, &result)) {
-        runs_result_is_booked(schedule->runs, &result.run);
+    if (!job || !coalesce_result(schedule->runs, job, &result)) {
+        runs_result_queued(schedule->runs, &result.run);
         ledger_writer_write_result(schedule->ledger, &result);
     }
     answer_run_ended(schedule->answers, &result.run);
@@ -140,7 +141,7 @@ static void finish(struct schedule *schedule, struct run *run)
         return;
     runs_uncount(job);
     schedule_run_ended(schedule, job, &key);
-    jobs_forget_if_gone(schedule->jobs, job);
+    jobs_free_if_deleted(schedule->jobs, job);
 }
 
 static void finish_if_over(struct schedule *schedule, struct run *run)
@@ -148,37 +149,40 @@ static void finish_if_over(struct schedule *schedule, struct run *run)
     if (run->state == RUN_ENDED && !run->log.query &&
         (run->output_ended || !run->started_ms ||
          schedule->self->now_ms - run->ended_now_ms >= RUNS_OUTPUT_WAIT_MS))
-        finish(schedule, run);
+        finish_run(schedule, run);
 }
 
 static bool is_too_late(const struct schedule *schedule, const struct job *job, const struct run *run)
 {
-    return start_time_is_over(schedule->jobs, job, &run->key) ||
+    return start_time_is_expired(schedule->jobs, job, &run->key) ||
            schedule_is_too_late(schedule, job, &run->key, run->start.cause, run->attempt);
 }
 
-// A START that came to nothing is not said again of a job that was stopped, changed or given up meanwhile.
+// Withdraws an unstarted run whose job was paused, changed or lost in the meantime, instead of resending
+// START.
 static void withdraw(struct schedule *schedule, struct run *run)
 {
     struct job *job = job_of(schedule, run);
-    bool is_over = job && tenure_may_start(&job->tenure); // else it is claimed again by who takes the job
-    if (is_over && start_time_is_over(schedule->jobs, job, &run->key))
+    bool may_close = job && tenure_may_start(&job->tenure); // otherwise the next owner claims it again
+    if (may_close && start_time_is_expired(schedule->jobs, job, &run->key))
         schedule_close_expired(schedule, job, &run->key);
-    else if (is_over && is_too_late(schedule, job, run))
+    else if (may_close && is_too_late(schedule, job, run))
         schedule_close(schedule, job, &run->key, LEDGER_MISSED, REASON_CONST(MACHINE_SUSPENDED));
-    else if (is_over)
-        schedule_close(schedule, job, &run->key, job->stall ? job->stall->status : LEDGER_SKIPPED,
-                       job->stall ? job->stall->reason : REASON_CONST(SCHEDULE_CHANGED_AFTER_CLAIM));
-    let_go(schedule, run, job);
+    else if (may_close)
+        schedule_close(schedule, job, &run->key, job->suspension ? job->suspension->status : LEDGER_SKIPPED,
+                       job->suspension ? job->suspension->reason
+                                       : REASON_CONST(SCHEDULE_CHANGED_AFTER_CLAIM));
+    discard_run(schedule, run, job);
 }
 
-// As the job is defined now.
+// Prepares START for a resend with the job's current definition. Returns false if the run must not start any
+// more.
 static bool renew_start(const struct schedule *schedule, struct run *run)
 {
     const struct job *job = job_of(schedule, run);
-    bool is_order = run->key.trigger == OCCURRENCE_ORDER;
-    if (!job || !job->row || job->stall || !tenure_may_start(&job->tenure) ||
-        (!is_order && job->spec.schedule_version != run->key.schedule_version) ||
+    bool is_manual = run->key.trigger == OCCURRENCE_ORDER;
+    if (!job || !job->row || job->suspension || !tenure_may_start(&job->tenure) ||
+        (!is_manual && job->spec.schedule_version != run->key.schedule_version) ||
         is_too_late(schedule, job, run))
         return false;
     run->start.definition = job->spec.definition_id;
@@ -194,35 +198,35 @@ static void note_end(const struct schedule *schedule, struct run *run, const str
     run->state = RUN_ENDED;
 }
 
-// A condition does not hold, or that is not known yet. What became of the job meanwhile, the next tick sees
-// to.
-static void held(struct schedule *schedule, struct run *run, const struct frame *frame)
+// Handles a start condition that is false or still being evaluated. If the job has changed in the meantime,
+// the next tick handles that.
+static void handle_held(struct schedule *schedule, struct run *run, const struct frame *frame)
 {
     struct job *job = job_of(schedule, run);
     run->sent_ms = 0;
-    if (frame->rule == FRAME_RULE_LOOKING || run->is_cancelled || !job || !job->row ||
+    if (frame->rule == FRAME_RULE_PENDING || run->is_cancelled || !job || !job->row ||
         !tenure_may_start(&job->tenure))
         return;
     condition_hold(schedule, job, run, frame->reason);
-    let_go(schedule, run, job);
+    discard_run(schedule, run, job);
 }
 
-static void denied(struct schedule *schedule, struct run *run, const struct frame *frame)
+static void handle_denied(struct schedule *schedule, struct run *run, const struct frame *frame)
 {
     if (run->state != RUN_STARTING)
         return;
     struct job *job = jobs_find(schedule->jobs, run->job);
     bool is_edited = job && job->row && !hash_equal(&frame->start.definition, &job->spec.definition_id);
     bool is_expired = frame->rule == RUNS_RULE_DUE && job && is_too_late(schedule, job, run);
-    // Stale, it waits for RESUME, or an edit crossed it: START again.
+    // START was stale, arrived before RESUME, or raced with an edit. Resend it if the run may still start.
     if (frame->rule == 0 || is_edited || is_expired) {
         schedule->runs->needs_resume |= frame->rule == 0;
         if (!renew_start(schedule, run))
             withdraw(schedule, run);
         return;
     }
-    if (frame->rule == FRAME_RULE_NOT_NOW || frame->rule == FRAME_RULE_LOOKING) {
-        held(schedule, run, frame);
+    if (frame->rule == FRAME_RULE_NOT_NOW || frame->rule == FRAME_RULE_PENDING) {
+        handle_held(schedule, run, frame);
         return;
     }
     if (job)
@@ -231,20 +235,21 @@ static void denied(struct schedule *schedule, struct run *run, const struct fram
     finish_if_over(schedule, run);
 }
 
-// What a take-over or a night without power has cost is lateness; the wait before another attempt is not.
+// Records the start time and the lateness metric. Delays from a takeover or outage count as lateness; retry
+// delays do not.
 static void note_start(struct schedule *schedule, struct run *run, int64_t started_ms)
 {
     const struct job *job = job_of(schedule, run);
     bool is_first = job && job->row && run->attempt == 1;
     run->started_ms = started_ms;
-    if (started_ms && run->ready_ms) // else an earlier process asked for it
-        meter_start(&schedule->self->meter,
-                    run->started_ms -
-                        (is_first ? start_time_first_ms(schedule->jobs, job, &run->key, run->ready_ms)
-                                  : run->ready_ms));
+    if (started_ms && run->ready_ms) // otherwise a previous process started the run
+        meter_count_start(&schedule->self->meter,
+                          run->started_ms -
+                              (is_first ? start_time_first_ms(schedule->jobs, job, &run->key, run->ready_ms)
+                                        : run->ready_ms));
 }
 
-static void started(struct schedule *schedule, struct run *run, const struct frame *frame)
+static void handle_started(struct schedule *schedule, struct run *run, const struct frame *frame)
 {
     if (run->state != RUN_STARTING)
         return;
@@ -257,17 +262,18 @@ static void started(struct schedule *schedule, struct run *run, const struct fra
                                          .reason = REASON_CONST(RUNNING),
                                          .started_ms = run->started_ms,
                                          .exit_code = -1});
-    if (run->is_frozen) // the runner may not have known the run when it was told
+    if (run->is_frozen) // an earlier STOP may have arrived before the runner knew the run
         runs_signal(schedule->runs, run, FRAME_STOP);
 }
 
-static void ended(struct schedule *schedule, struct run *run, const struct frame *frame)
+static void handle_ended(struct schedule *schedule, struct run *run, const struct frame *frame)
 {
     if (run->state == RUN_ENDED)
         return;
     if (!run->started_ms)
         note_start(schedule, run, frame->started_ms);
-    run->output_ended |= run->state == RUN_STARTING; // its command never ran: there is no pipe to wait for
+    // The command never ran, so there is no output to wait for
+    run->output_ended |= run->state == RUN_STARTING;
     note_end(schedule, run, frame);
     finish_if_over(schedule, run);
 }
@@ -276,10 +282,10 @@ void run_events_frame(struct schedule *schedule, const struct frame *frame)
 {
     struct run *run = runs_find(schedule->runs, &frame->run);
     if (!run && runs_has(schedule->runs, &frame->run))
-        return; // it is said again, for its end is not durable yet
+        return; // a repeated frame for a run whose result is not durable yet
     if (!run && (frame->kind == FRAME_RUNNING || frame->kind == FRAME_ENDED)) {
         run = strays_adopt(schedule, frame);
-        if (!run && strays_keep(schedule, frame))
+        if (!run && strays_hold(schedule, frame))
             return;
         if (!run && frame->kind == FRAME_ENDED)
             runs_acknowledge(schedule->runs, &frame->run, 1);
@@ -287,20 +293,21 @@ void run_events_frame(struct schedule *schedule, const struct frame *frame)
     if (!run)
         return;
     if (frame->kind == FRAME_STARTED)
-        started(schedule, run, frame);
+        handle_started(schedule, run, frame);
     else if (frame->kind == FRAME_DENIED)
-        denied(schedule, run, frame);
+        handle_denied(schedule, run, frame);
     else if (frame->kind == FRAME_ENDED)
-        ended(schedule, run, frame);
+        handle_ended(schedule, run, frame);
 }
 
-// Nobody will read it, but whoever says it must not wait.
+// Acknowledges the output of an unknown run without storing it, so that the process does not block on its
+// pipe.
 static void drop_output(struct schedule *schedule, const struct event_output *output)
 {
-    struct frame frame = {.kind = FRAME_KEPT, .run = output->run};
+    struct frame frame = {.kind = FRAME_SAVED, .run = output->run};
     if (!output->data.size)
         return;
-    frame.taken[output->stream - 1] = output->position + output->data.size;
+    frame.consumed[output->stream - 1] = output->position + output->data.size;
     outbox_frame(&schedule->self->outbox, &frame);
 }
 
@@ -312,7 +319,7 @@ void run_events_output(struct schedule *schedule, const struct event_output *out
         return;
     }
     log_add(schedule->runs, &run->log, output);
-    // The first words at once, for who follows them.
+    // Flush the first output immediately, for clients that follow the log.
     if (schedule->self->now_ms - run->log.flushed_ms >= RUNS_TICK_MS)
         log_tick(schedule->runs, &run->log);
     if (!output->end) {
@@ -341,28 +348,28 @@ bool run_events_rows_done(struct schedule *schedule, uint64_t query, bool more)
     return true;
 }
 
-// Nothing came of a START: the runner knew another definition of the job, and the one it was told of may be
-// gone by now. What is in force now runs instead, while it still has this due time.
-static void start_again(struct schedule *schedule, struct run *run, const struct job *job)
+// Resends an unanswered START with the current definition, since the original one may have been replaced.
+// Skips the run if the job no longer has this due time.
+static void resend_start(struct schedule *schedule, struct run *run, const struct job *job)
 {
-    bool is_order = run->key.trigger == OCCURRENCE_ORDER;
+    bool is_manual = run->key.trigger == OCCURRENCE_ORDER;
     const char *reason = NULL;
     if (!job || !job->row || job->life != run->life)
         reason = REASON_CONST(DELETED_BEFORE_START);
-    else if (!is_order && job->spec.schedule_version != run->key.schedule_version)
+    else if (!is_manual && job->spec.schedule_version != run->key.schedule_version)
         reason = REASON_CONST(SCHEDULE_CHANGED_BEFORE_START);
     else if (run->is_cancelled)
         reason = REASON_CONST(CANCELLED_BEFORE_START);
-    else if (job->stall)
-        reason = job->stall->reason;
+    else if (job->suspension)
+        reason = job->suspension->reason;
     else if (is_too_late(schedule, job, run)) {
         withdraw(schedule, run);
         return;
     }
     if (!reason) {
         run->start.definition = job->spec.definition_id;
-        if (!run->is_frozen) // a runner cannot freeze what it has not started
-            launch_again(schedule, run);
+        if (!run->is_frozen) // the runner cannot freeze a run that it has not started
+            launch_resend(schedule, run);
         return;
     }
     struct frame end = {.kind = FRAME_ENDED, .status = LEDGER_SKIPPED, .exit_code = -1};
@@ -370,8 +377,9 @@ static void start_again(struct schedule *schedule, struct run *run, const struct
     note_end(schedule, run, &end);
 }
 
-// Whoever took the job meanwhile was told that it runs here, and waits for its end.
-static void tell_given_up(struct schedule *schedule, const struct run *run, struct job *job)
+// Writes a `lost` result for an unstarted run. The new owner was told that it runs here and is waiting for a
+// result.
+static void report_abandoned(struct schedule *schedule, const struct run *run, struct job *job)
 {
     const struct ledger_result result = {.occurrence = jobs_occurrence(job, &run->key),
                                          .run = run->id,
@@ -383,29 +391,29 @@ static void tell_given_up(struct schedule *schedule, const struct run *run, stru
                                          .count = 1,
                                          .generation = run->start.generation,
                                          .definition = run->start.definition};
-    ledger_writer_note_result(job, &result, &schedule->self->id);
+    ledger_writer_apply_result(job, &result, &schedule->self->id);
     ledger_writer_write_result(schedule->ledger, &result);
     watch_result(&schedule->answers->watch, job, &result);
 }
 
-static void look_at_start(struct schedule *schedule, struct run *run)
+static void check_start(struct schedule *schedule, struct run *run)
 {
     struct job *job = jobs_find(schedule->jobs, run->job);
     bool is_ours = !job || !job->row || job->life != run->life || tenure_may_start(&job->tenure);
-    // Whoever was stopped first hears what the runner said meanwhile.
+    // After a pause of this process, allow time to read the runner's pending replies.
     uint64_t since_ms = MAX_OF(run->sent_ms, schedule->fleet->returned_ms);
-    // The clock was set since. For the calendar the runner goes by what it shows.
+    // The clock may have been set back. For calendar jobs the runner uses the uncorrected clock.
     int64_t correction_ms =
         is_ours && job && job->row && job->spec.needs_clock ? schedule->self->clock.correction_ms : 0;
     bool is_early = run->key.due_ms > schedule->self->wall_ms - MAX_OF(correction_ms, 0);
     if (schedule->self->now_ms - since_ms < RUNS_START_AGAIN_MS || is_early)
         return;
     if (is_ours) {
-        start_again(schedule, run, job);
+        resend_start(schedule, run, job);
         return;
     }
-    tell_given_up(schedule, run, job); // had the runner done anything with it, that would be known by now
-    let_go(schedule, run, job);
+    report_abandoned(schedule, run, job); // if the runner had started it, a reply would have arrived by now
+    discard_run(schedule, run, job);
 }
 
 void run_events_tick(struct schedule *schedule)
@@ -422,7 +430,7 @@ void run_events_tick(struct schedule *schedule)
     for (size_t i = schedule->runs->count; i-- > 0;) {
         struct run *run = schedule->runs->items[i];
         if (run->state == RUN_STARTING) {
-            look_at_start(schedule, run);
+            check_start(schedule, run);
             if (i >= schedule->runs->count || schedule->runs->items[i] != run)
                 continue;
         }

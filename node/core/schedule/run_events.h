@@ -1,8 +1,8 @@
-// run_events.h - what the runner tells of runs, and what follows from it.
+// run_events.h - handles the runner's reports about runs.
 //
-// Moves runs along the drawing in run/runs.h and writes their results; then the next attempt, or the next in
-// the queue, has its turn. A START that is not answered is said again, or given up where the job was stopped,
-// changed or taken meanwhile.
+// Advances runs through the state diagram in run/runs.h and writes their results, after which a retry or the
+// next queued run can start. An unanswered START is resent, or withdrawn if the job was paused, changed or
+// taken over in the meantime.
 #ifndef NODE_CORE_SCHEDULE_RUN_EVENTS_H
 #define NODE_CORE_SCHEDULE_RUN_EVENTS_H
 
@@ -15,14 +15,15 @@ struct frame;
 struct hash;
 struct schedule;
 
-// STARTED, DENIED, RUNNING or ENDED. Of a run that is unknown here, see strays.h.
+// Handles a STARTED, DENIED, RUNNING or ENDED frame. For runs unknown to this process, see strays.h.
 void run_events_frame(struct schedule *schedule, const struct frame *frame);
 void run_events_output(struct schedule *schedule, const struct event_output *output);
-void run_events_tick(struct schedule *schedule); // after every event
-// Rows of a query of ours: the log of an adopted run; false: not ours.
+void run_events_tick(struct schedule *schedule); // called after every event
+// Deliver the stored output of an adopted run. Both return false if the query does not belong to this module.
 bool run_events_row(struct schedule *schedule, uint64_t query, const struct event_row *row);
 bool run_events_rows_done(struct schedule *schedule, uint64_t query, bool more);
-// The runner wants to see the ends that something it shall start comes after. False: it wants something else.
-bool run_events_show_ends(struct schedule *schedule, const struct hash *cause);
+// Sends the runner the upstream results for a dependent run with this `cause`. Returns false if there is no
+// such run.
+bool run_events_send_upstream(struct schedule *schedule, const struct hash *cause);
 
 #endif

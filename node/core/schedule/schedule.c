@@ -34,40 +34,40 @@ bool schedule_run_due(struct schedule *schedule)
         if (!heap_first(&schedule->jobs->due, &first) || first.due_ms > schedule->self->wall_ms)
             return false;
         struct job *job = schedule->jobs->by_index[first.index];
-        assert(job); // who is forgotten leaves the heap
+        assert(job); // freed jobs are removed from the heap
         heap_remove(&schedule->jobs->due, first.index);
         schedule_wake(schedule, job);
     }
     return true;
 }
 
-// One claim for `count` due times from first_ms on, step_ms apart, and as many starts in waiting.
-static void claim(struct schedule *schedule, struct job *job, struct trigger_state *slot,
-                  const struct ledger_claim *shape)
+// Writes one claim for `shape->count` evenly spaced due times, and adds a pending attempt for each.
+static void claim_block(struct schedule *schedule, struct job *job, struct trigger_state *slot,
+                        const struct ledger_claim *shape)
 {
     assert(job->tenure.role == TENURE_OWNER && job->tenure.epoch.number > 0);
     assert(shape->count > 0 && (shape->count == 1 || shape->step_ms > 0));
     struct known_key key = schedule_key(schedule, job, slot, shape->occurrence.due_ms);
-    struct ledger_claim made = schedule_claim_of(schedule, job, &key, 1);
-    made.count = shape->count;
-    made.step_ms = shape->step_ms;
-    schedule_write_claim(schedule, job, &made);
-    for (uint32_t i = 0; i < made.count; i++) {
-        key.due_ms = shape->occurrence.due_ms + (int64_t)(i * made.step_ms);
+    struct ledger_claim block = schedule_claim_of(schedule, job, &key, 1);
+    block.count = shape->count;
+    block.step_ms = shape->step_ms;
+    schedule_write_claim(schedule, job, &block);
+    for (uint32_t i = 0; i < block.count; i++) {
+        key.due_ms = shape->occurrence.due_ms + (int64_t)(i * block.step_ms);
         const struct jobs_pending pending = {
             .key = key,
             .attempt = 1,
             .start_ms = start_time_ms(schedule->jobs, job, &key, schedule->self->wall_ms),
-            .step_ms = made.step_ms,
+            .step_ms = block.step_ms,
             .cause =
                 start_time_is_caught_up(&key, schedule->self->wall_ms) ? FRAME_CATCH_UP : FRAME_SCHEDULED};
         jobs_add_pending(job, &pending);
     }
-    assert(key.due_ms > slot->cursor.decided_ms); // or it would be claimed for ever
+    assert(key.due_ms > slot->cursor.decided_ms); // otherwise it would be claimed again and again
     cursor_advance(&slot->cursor, key.due_ms);
 }
 
-// How many evenly spaced due times from first_ms on belong in one claim.
+// Returns how many evenly spaced due times, starting at `first_ms`, fit into one block claim.
 static uint32_t block_count(const struct trigger_state *slot, int64_t first_ms)
 {
     if (!slot->block_step_ms)
@@ -77,23 +77,23 @@ static uint32_t block_count(const struct trigger_state *slot, int64_t first_ms)
         until_ms = MIN_OF(until_ms, start_ms - 1);
     uint64_t more =
         due_count_between(slot->compiled, first_ms, until_ms, LIMIT_CLAIM_COUNT_MAX - 1, &last_ms);
-    // A blackout shorter than a block leaves a hole in it.
+    // A short blackout could leave a gap in the block, so check that the spacing is even.
     bool is_even = last_ms == first_ms + (int64_t)(more * slot->block_step_ms);
     return is_even ? (uint32_t)more + 1 : 1;
 }
 
-// How many of these due times, from the first on, nobody has claimed yet as far as this node knows.
+// Counts the unclaimed due times at the start of the block.
 static uint32_t count_unknown(const struct schedule *schedule, const struct job *job,
                               const struct trigger_state *slot, int64_t due_ms, uint32_t count)
 {
     struct known_key key = schedule_key(schedule, job, slot, due_ms);
     for (uint32_t i = 0; i < count; i++, key.due_ms += slot->block_step_ms)
-        if (known_find(&job->known, &key))
+        if (known_find(&job->attempts, &key))
             return i;
     return count;
 }
 
-// In a blackout that is over by now, it would have been due again and again.
+// Skips every occurrence of a fixed-delay trigger that fell into a blackout ending at `over_ms`.
 static void skip_interval(struct schedule *schedule, struct job *job, struct trigger_state *slot,
                           int64_t due_ms, int64_t over_ms)
 {
@@ -117,7 +117,7 @@ static void claim_interval(struct schedule *schedule, struct job *job, struct tr
     if (over_ms)
         skip_interval(schedule, job, slot, *due_ms, over_ms);
     else
-        claim(schedule, job, slot, &shape);
+        claim_block(schedule, job, slot, &shape);
 }
 
 static void claim_slot(struct schedule *schedule, struct job *job, struct trigger_state *slot)
@@ -125,19 +125,19 @@ static void claim_slot(struct schedule *schedule, struct job *job, struct trigge
     int64_t due_ms;
     if (fixed_delay_is(slot)) {
         claim_interval(schedule, job, slot);
-        claim_interval(schedule, job, slot); // what lies after a blackout
+        claim_interval(schedule, job, slot); // again, in case the first call only skipped a blackout
     }
     if (!slot->compiled)
         return;
     misfire_slot(schedule, job, slot);
-    for (int claims = 0; claims < 1000; claims++) { // bounded work a step; the rest follows at once
+    for (int claims = 0; claims < 1000; claims++) { // bounds the work per step; the next step continues
         if (misfire_blackout(schedule, job, slot))
             continue;
         if (!due_next(slot->compiled, slot->cursor.decided_ms, &due_ms) ||
             schedule_claim_time_ms(schedule, job, slot) > schedule->self->wall_ms)
             return;
         uint32_t count = count_unknown(schedule, job, slot, due_ms, block_count(slot, due_ms));
-        if (!count) { // somebody claimed it
+        if (!count) { // already claimed
             const struct known_key key = schedule_key(schedule, job, slot, due_ms);
             cursor_advance(&slot->cursor, due_ms);
             (void)recovery_known(schedule, job, &key);
@@ -145,7 +145,7 @@ static void claim_slot(struct schedule *schedule, struct job *job, struct trigge
         }
         const struct ledger_claim shape = {
             .occurrence.due_ms = due_ms, .count = count, .step_ms = count > 1 ? slot->block_step_ms : 0};
-        claim(schedule, job, slot, &shape);
+        claim_block(schedule, job, slot, &shape);
     }
 }
 
@@ -167,9 +167,9 @@ static bool is_too_late(const struct schedule *schedule, const struct job *job,
 
 static void close_late(struct schedule *schedule, struct job *job, const struct jobs_pending *pending)
 {
-    const struct ledger_verdict shape = {.status = job->stall ? job->stall->status : LEDGER_MISSED,
-                                         .reason = job->stall ? job->stall->reason
-                                                              : REASON_CONST(SUSPENDED_TOO_LONG)};
+    const struct ledger_verdict shape = {.status = job->suspension ? job->suspension->status : LEDGER_MISSED,
+                                         .reason = job->suspension ? job->suspension->reason
+                                                                   : REASON_CONST(SUSPENDED_TOO_LONG)};
     schedule_close_due(schedule, job, &pending->key, pending->step_ms, &shape);
 }
 
@@ -194,48 +194,48 @@ void schedule_expire(struct schedule *schedule, struct job *job)
     job->pending.count = kept;
 }
 
-// What took two machines down is left alone for an hour, lest it takes the others too. Orders are obeyed, and
-// a new definition counts from its own beginning.
-static bool ends_machines(struct schedule *schedule, struct job *job, const struct jobs_pending *pending)
+// Poison-job guard: if two nodes died while running the job, skips the attempt and returns true for the next
+// hour. A manual run or a new definition overrides this.
+static bool is_quarantined(struct schedule *schedule, struct job *job, const struct jobs_pending *pending)
 {
-    struct retry_machines ended = recovery_machines(schedule);
+    struct retry_crashes ended = recovery_crash_context(schedule);
     struct reason reason = {0};
     int64_t since_ms =
         MAX_OF(schedule->self->wall_ms - RETRY_PAUSE_MS, stamp_wall_ms(job->row->active->stamp));
-    if (schedule_is_let_in(job, pending))
+    if (schedule_is_admitted(job, pending))
         return false;
-    bool is_barred = pending->key.trigger != OCCURRENCE_ORDER && !known_is_backfill(&pending->key) &&
-                     retry_has_ended_machines(&job->known, since_ms, &ended);
-    if (is_barred) {
+    bool is_blocked = pending->key.trigger != OCCURRENCE_ORDER && !known_is_backfill(&pending->key) &&
+                      retry_is_poison_job(&job->attempts, since_ms, &ended);
+    if (is_blocked) {
         reason = reason_make(REASON_QUARANTINED, fleet_node_name(schedule->fleet, &ended.ids[0]),
                              fleet_node_name(schedule->fleet, &ended.ids[1]));
         schedule_skip(schedule, job, pending, reason.packed);
     }
     if (pending->key.trigger < job->trigger_count && job->triggers[pending->key.trigger].compiled)
-        (void)jobs_set_trouble(&job->triggers[pending->key.trigger], reason.packed);
-    return is_barred;
+        (void)jobs_set_warning(&job->triggers[pending->key.trigger], reason.packed);
+    return is_blocked;
 }
 
-// Gives it its outcome where it is not to start any more.
-static bool is_closed(struct schedule *schedule, struct job *job, const struct jobs_pending *pending)
+// Closes the pending attempt and returns true if it must not start any more.
+static bool close_if_obsolete(struct schedule *schedule, struct job *job, const struct jobs_pending *pending)
 {
     const struct known_key *key = &pending->key;
-    const char *barred = cause_bars(schedule->causes, job, key);
-    const struct known_due *due = known_find(&job->known, key);
+    const char *blackout = cause_blackout_reason(schedule->causes, job, key);
+    const struct known_due *due = known_find(&job->attempts, key);
     struct frame_start start;
-    if (due && due->status == LEDGER_OK) // somebody else's run of it, while it waited
+    if (due && due->status == LEDGER_OK) // another node's run succeeded while this attempt waited
         return true;
     if (key->trigger != OCCURRENCE_ORDER && key->schedule_version != job->spec.schedule_version)
         schedule_skip(schedule, job, pending, REASON_CONST(SCHEDULE_CHANGED_AFTER_CLAIM));
-    else if (known_has_happened(key) && !cause_describe(schedule->causes, job, key, &start))
+    else if (known_is_event(key) && !cause_describe(schedule->causes, job, key, &start))
         schedule_close(schedule, job, key, LEDGER_MISSED, REASON_CONST(CAUSE_EXPIRED));
-    else if (job->stall && job->stall->status == LEDGER_SKIPPED)
-        schedule_skip(schedule, job, pending, job->stall->reason);
-    else if (barred)
-        schedule_skip(schedule, job, pending, barred);
-    else if (ends_machines(schedule, job, pending))
+    else if (job->suspension && job->suspension->status == LEDGER_SKIPPED)
+        schedule_skip(schedule, job, pending, job->suspension->reason);
+    else if (blackout)
+        schedule_skip(schedule, job, pending, blackout);
+    else if (is_quarantined(schedule, job, pending))
         return true;
-    else if (start_time_is_over(schedule->jobs, job, key))
+    else if (start_time_is_expired(schedule->jobs, job, key))
         schedule_close_expired(schedule, job, key);
     else if (is_too_late(schedule, job, pending))
         close_late(schedule, job, pending);
@@ -248,32 +248,33 @@ static bool is_closed(struct schedule *schedule, struct job *job, const struct j
     return true;
 }
 
-// Nothing of its job holds it up. False: it waits here no longer.
-static bool let_in(struct schedule *schedule, struct job *job, struct jobs_pending *pending)
+// Admits an attempt by fanning it out, dispatching it or queueing it here. Returns false if it is no longer
+// pending here.
+static bool admit(struct schedule *schedule, struct job *job, struct jobs_pending *pending)
 {
-    if (!job->tenure.is_told && jobs_is_whole(job, &pending->key.target)) {
+    if (!job->tenure.is_executor && jobs_is_fanout(job, &pending->key.target)) {
         whole_begin(job, &pending->key);
         return false;
     }
-    if (!job->tenure.is_told && handover_place(schedule, job, pending))
+    if (!job->tenure.is_executor && handover_place(schedule, job, pending))
         return false;
     admission_enter(schedule, job, pending);
     return true;
 }
 
-// False: it has its outcome, or goes on elsewhere.
-static bool waits_on(struct schedule *schedule, struct job *job, struct jobs_pending *pending)
+// Advances one pending attempt. Returns false if it was closed, dispatched or fanned out.
+static bool advance_pending(struct schedule *schedule, struct job *job, struct jobs_pending *pending)
 {
     if (pending->start_ms > schedule->self->wall_ms) {
-        jobs_leave_queue(schedule->jobs, job, pending); // the clock may have fallen back
+        jobs_leave_queue(schedule->jobs, job, pending); // the clock may have been set back
         return true;
     }
-    if (is_closed(schedule, job, pending)) {
+    if (close_if_obsolete(schedule, job, pending)) {
         jobs_leave_queue(schedule->jobs, job, pending);
         return false;
     }
-    enum verdict_on_start verdict = pending->entry ? START_LATER : concurrency_ask(schedule, job, pending);
-    return verdict == START_NOW ? let_in(schedule, job, pending) : verdict == START_LATER;
+    enum start_decision decision = pending->entry ? START_LATER : concurrency_decide(schedule, job, pending);
+    return decision == START_NOW ? admit(schedule, job, pending) : decision == START_LATER;
 }
 
 static void admit_pending(struct schedule *schedule, struct job *job)
@@ -281,7 +282,7 @@ static void admit_pending(struct schedule *schedule, struct job *job)
     size_t kept = 0, count = job->pending.count;
     for (size_t i = 0; i < count; i++) {
         struct jobs_pending pending = job->pending.items[i];
-        if (waits_on(schedule, job, &pending))
+        if (advance_pending(schedule, job, &pending))
             job->pending.items[kept++] = pending;
     }
     job->pending.count = kept;
@@ -289,8 +290,8 @@ static void admit_pending(struct schedule *schedule, struct job *job)
         jobs_clear_pending(schedule->jobs, job);
 }
 
-// It leaves `pending` with its entry, which stays where it is in the queue.
-static struct jobs_pending take_pending(struct schedule *schedule, struct job *job, size_t at)
+// Removes an attempt from the pending list but leaves its entry in the run queue.
+static struct jobs_pending pop_pending(struct schedule *schedule, struct job *job, size_t at)
 {
     struct jobs_pending pending = job->pending.items[at];
     pending.cause = jobs_pending_cause(schedule->jobs, &pending);
@@ -311,8 +312,8 @@ struct run *schedule_start(struct schedule *schedule, struct job *job, struct qu
     if (!schedule_may_start(schedule, job) || job->pending.items[at].start_ms > schedule->self->wall_ms) {
         jobs_leave_queue(schedule->jobs, job, &job->pending.items[at]);
     } else {
-        bool is_over = is_closed(schedule, job, &job->pending.items[at]);
-        const struct jobs_pending pending = take_pending(schedule, job, at);
+        bool is_over = close_if_obsolete(schedule, job, &job->pending.items[at]);
+        const struct jobs_pending pending = pop_pending(schedule, job, at);
         run = is_over ? NULL : launch_run(schedule, job, &pending);
         if (!run)
             queue_remove(&schedule->jobs->queue, entry);
@@ -323,10 +324,10 @@ struct run *schedule_start(struct schedule *schedule, struct job *job, struct qu
 
 void schedule_wake(struct schedule *schedule, struct job *job)
 {
-    if (job->streak && job->row) // what has just ended may be one failure too many
-        stall_follow(schedule, job);
+    if (job->streak && job->row) // the run that just ended may have tripped the circuit breaker
+        stall_update(schedule, job);
     if (schedule_may_start(schedule, job)) {
-        for (size_t i = 0; !job->stall && !job->tenure.is_told && i < job->trigger_count; i++)
+        for (size_t i = 0; !job->suspension && !job->tenure.is_executor && i < job->trigger_count; i++)
             claim_slot(schedule, job, &job->triggers[i]);
         admit_pending(schedule, job);
         whole_advance(schedule, job);
@@ -348,15 +349,15 @@ void schedule_order(struct schedule *schedule, struct job *job, const struct has
     if (recovery_known(schedule, job, &key))
         return;
     const struct jobs_pending pending = {
-        .key = key, .attempt = 1, .cause = FRAME_ORDERED, .start_ms = MAX_OF(at_ms, schedule->self->wall_ms)};
+        .key = key, .attempt = 1, .cause = FRAME_MANUAL, .start_ms = MAX_OF(at_ms, schedule->self->wall_ms)};
     schedule_attempt(schedule, job, &pending);
-    schedule_job(schedule, job); // not at once: a pause may come with it
+    schedule_job(schedule, job); // start at the end of the step, in case a pause arrives with the request
 }
 
-bool schedule_occur(struct schedule *schedule, struct job *job, uint16_t trigger, const struct hash *cause)
+bool schedule_fire(struct schedule *schedule, struct job *job, uint16_t trigger, const struct hash *cause)
 {
     const struct known_key key = cause_key(schedule->causes, job, trigger, cause);
-    if (!schedule_is_possible(schedule, job) || known_find(&job->known, &key))
+    if (!schedule_can_claim(schedule, job) || known_find(&job->attempts, &key))
         return false;
     const struct jobs_pending pending = {.key = key,
                                          .attempt = 1,
@@ -369,10 +370,11 @@ bool schedule_occur(struct schedule *schedule, struct job *job, uint16_t trigger
     return true;
 }
 
-// Any attempt of its due time will do: people see the one that failed, and mean what follows.
-static bool is_meant(const struct job *job, const struct jobs_pending *pending, const struct run_id *run)
+// Returns true if `run` is any attempt of the pending due time. Users name the failed run when they want to
+// cancel its retry.
+static bool matches_run(const struct job *job, const struct jobs_pending *pending, const struct run_id *run)
 {
-    const struct known_due *due = known_find(&job->known, &pending->key);
+    const struct known_due *due = known_find(&job->attempts, &pending->key);
     for (size_t i = 0; due && i < due->attempt_count; i++)
         if (run_id_equal(&due->attempts[i].run, run))
             return true;
@@ -385,7 +387,7 @@ void schedule_cancel(struct schedule *schedule, struct job *job, const struct ru
     for (size_t i = 0; i < job->pending.count; i++) {
         struct jobs_pending pending = job->pending.items[i];
         bool is_future = pending.key.due_ms > schedule->self->wall_ms && pending.cause == FRAME_SCHEDULED;
-        if (run ? !is_meant(job, &pending, run) : is_future) {
+        if (run ? !matches_run(job, &pending, run) : is_future) {
             job->pending.items[kept++] = pending;
             continue;
         }

@@ -1,14 +1,14 @@
-// schedule.h - from a due time to a start: claims ahead, catching up, skipping, retrying.
+// schedule.h - the scheduler: claims due times and starts, catches up, skips or retries them.
 //
-// Shortly before a due time the owner writes the claim; at the due time it re-reads the table and
-// starts, so safety costs no lateness. What lies between a slot's cursor and now without a claim was
-// missed (or skipped while paused) and is settled as one stretch, the last of it started if the job
-// catches up. Nothing is started early, nothing without being the owner or told by it.
+// The owner writes a claim shortly before the due time. At the due time it rechecks the job table and starts
+// the run, so the claim adds no delay. Unclaimed due times between a trigger's cursor and now were missed (or
+// skipped during a pause) and are recorded as one range; the last one is started if the job catches up. No
+// run starts early, or on a node that is neither the owner nor its chosen executor.
 //
-// What a due time meets on its way is decided beside this room: misfire.h (it passed), stall.h (the job
-// stands still), concurrency.h (another run lives), recovery.h (its claim has nobody). One that nothing of
-// this holds up is admitted to the run queue (admission.h), and launched when its turn comes (dispatch.h).
-// Or another node runs it (handover.h), or it is carried out in parts (whole.h).
+// The policies live in neighbouring modules: misfire.h (the due time has passed), stall.h (the job is
+// suspended), concurrency.h (another run is active) and recovery.h (a claim was abandoned). A due time that
+// passes them all enters the run queue (admission.h) and is launched from there (dispatch.h). Alternatively
+// it is dispatched to another node (handover.h) or fanned out into tasks (whole.h).
 #ifndef NODE_CORE_SCHEDULE_SCHEDULE_H
 #define NODE_CORE_SCHEDULE_SCHEDULE_H
 
@@ -28,10 +28,10 @@ struct run;
 
 enum {
     SCHEDULE_AHEAD_MS = 2000,              // a claim is written this long before its due time
-    SCHEDULE_LATE_MS = START_TIME_LATE_MS, // a start later than this needs catch_up
-    SCHEDULE_STEP_JOBS = 1024,       // woken in one step, so that the others hear of this node meanwhile
-    SCHEDULE_SHOWN_COUNT_MAX = 4096, // definitions a second that the runner is shown before it needs them
-    SCHEDULE_QUEUE_MAX = 256,        // due times of one job in waiting; beyond it they are skipped, or missed
+    SCHEDULE_LATE_MS = START_TIME_LATE_MS, // a later start counts as catch-up
+    SCHEDULE_STEP_JOBS = 1024,             // jobs woken per step, so that this node keeps answering its peers
+    SCHEDULE_SENT_COUNT_MAX = 4096,        // definitions per second sent to the runner in advance
+    SCHEDULE_QUEUE_MAX = 256,              // pending due times per job; further ones are skipped or missed
 };
 
 struct schedule {
@@ -47,97 +47,104 @@ struct schedule {
     struct strays strays;
     struct dispatch dispatch;
     struct handover handover;
-    struct self_pause_reading *readings; // owned, by query
-    size_t reading_count, reading_capacity;
-    uint64_t shown_until_ms; // monotonic: the second in which
-    size_t shown_count;      // so many definitions were shown
+    struct self_pause_reading *breaker_reads; // owned; circuit breaker queries in progress, sorted by id
+    size_t breaker_read_count, breaker_read_capacity;
+    uint64_t sent_until_ms; // monotonic end of the current one-second rate-limit window
+    size_t sent_count;      // definitions sent to the runner in that window
 };
 
-bool schedule_can_run(const struct schedule *schedule, const struct job *job); // here, whoever owns it
-// May this node claim and start anything of the job now?
-bool schedule_is_possible(const struct schedule *schedule, const struct job *job);
-// May it start what is in waiting? Of a job that is another's, that is what it was told to.
+bool schedule_can_run(const struct schedule *schedule, const struct job *job); // ignores who owns the job
+// Returns true if this node owns the job and may claim and start its runs now.
+bool schedule_can_claim(const struct schedule *schedule, const struct job *job);
+// Returns true if this node may start the job's pending attempts, as owner or as remote executor.
 bool schedule_may_start(const struct schedule *schedule, const struct job *job);
-// Due times of the job that run or wait for their turn, here or elsewhere.
+// Counts the job's due times that are running or queued, on any node.
 uint32_t schedule_count_active(const struct schedule *schedule, const struct job *job);
-// May due times of the job be claimed and judged, as far as asking the others goes?
+// Returns true if the startup clock check is done and, for a job that depends on the clock, no correction is
+// in effect.
 bool schedule_clock_is_settled(const struct schedule *schedule, const struct job *job);
-// Wall time at which the slot next wants to claim; INT64_MAX: never.
+// Returns the wall time of the trigger's next claim, or INT64_MAX if there is none.
 int64_t schedule_claim_time_ms(const struct schedule *schedule, const struct job *job,
                                const struct trigger_state *slot);
-// By the owner, who told this node, or with its whole: the concurrency policy has had its say.
-bool schedule_is_let_in(const struct job *job, const struct jobs_pending *pending);
-// Fewer due times of the job are active than it allows, and nothing in waiting goes first.
-bool schedule_waits_for_nothing(const struct schedule *schedule, const struct job *job,
-                                const struct jobs_pending *pending);
-// It was due and waited for nothing but the machine, and by now the runner would not start it.
+// Returns true if the concurrency policy was already applied: by the owner for a dispatched attempt, or to a
+// task's fan-out run.
+bool schedule_is_admitted(const struct job *job, const struct jobs_pending *pending);
+// Returns true if the job is below its concurrency limit and no pending attempt takes precedence.
+bool schedule_is_unblocked(const struct schedule *schedule, const struct job *job,
+                           const struct jobs_pending *pending);
+// Returns true if a first attempt, delayed only by this machine, is now so late that the runner would reject
+// it.
 bool schedule_is_too_late(const struct schedule *schedule, const struct job *job, const struct known_key *key,
                           enum frame_cause cause, uint32_t attempt);
 
-// Wakes the jobs whose time has come. True: they were SCHEDULE_STEP_JOBS, and any others stay due.
+// Wakes the jobs that are due. Returns true if it stopped at SCHEDULE_STEP_JOBS, so that more may be due.
 bool schedule_run_due(struct schedule *schedule);
-// Something about the job changed: decide anew when it wants to be woken. What is due by now starts at the
-// end of this step, so that a pause that came along with the definition is known by then.
+// Recomputes the job's next wake time after a change. Runs that are already due start at the end of the step,
+// so that a pause arriving with the definition takes effect first.
 void schedule_job(struct schedule *schedule, struct job *job);
-// Claims and starts what is due; settles what was missed. Only for owned jobs.
+// Claims and starts the job's due runs and records missed ones. Has no effect unless this node may start the
+// job.
 void schedule_wake(struct schedule *schedule, struct job *job);
-// What waited with this entry has its turn: it is judged once more, and launched. The entry is the run's
-// then; NULL: nothing is started, and the entry is gone.
+// Rechecks and launches the attempt that holds `entry`, and returns the run, which takes over the entry.
+// Returns NULL, and frees the entry, if nothing is started.
 struct run *schedule_start(struct schedule *schedule, struct job *job, struct queue_entry *entry);
-// A run ended, here or elsewhere, and its result is known: retry, or let the next one in.
+// Handles the result of a local or remote run: schedules a retry, or admits the next pending run.
 void schedule_run_ended(struct schedule *schedule, struct job *job, const struct known_key *key);
-// An order to run the job now. `id` is the order's record.
+// Claims a manual run that starts no earlier than `at_ms`. `id` is the record id of the run request.
 void schedule_order(struct schedule *schedule, struct job *job, const struct hash *id, int64_t at_ms);
-// Something happened (trigger/triggers.h): claims and starts an occurrence of this trigger, once. False: it
-// is known already, or this node may not start anything of the job now; then a later look finds it again.
-bool schedule_occur(struct schedule *schedule, struct job *job, uint16_t trigger, const struct hash *cause);
+// Claims and starts one occurrence of an event trigger (trigger/triggers.h). Returns false if it is already
+// known, or if the job cannot start now, in which case a later scan finds it again.
+bool schedule_fire(struct schedule *schedule, struct job *job, uint16_t trigger, const struct hash *cause);
 
-// --- due times in waiting ---
+// --- pending attempts ---
 
 bool schedule_is_waiting(const struct job *job, const struct known_key *key);
-// Claims an attempt for this node and puts it in waiting.
+// Claims an attempt for this node and adds it to the job's pending list.
 void schedule_attempt(struct schedule *schedule, struct job *job, const struct jobs_pending *pending);
-// Those that cannot start in time any more, because the job stands still, are closed.
+// Closes pending attempts that can no longer start in time, for example because the job is suspended.
 void schedule_expire(struct schedule *schedule, struct job *job);
-// All are skipped, and the wholes that have begun: their job is gone, or what it was.
+// Skips all pending attempts and started fan-out runs. Used when the job is deleted or changes its kind.
 void schedule_abandon(struct schedule *schedule, struct job *job, const char *reason);
-// All are cancelled, or the one with this run.
+// Cancels the attempts of the due time with this `run`, or of all current due times if `run` is NULL.
 void schedule_cancel(struct schedule *schedule, struct job *job, const struct run_id *run);
 
-// --- what is written about due times ---
+// --- writing claims and skip records ---
 
 struct known_key schedule_key(const struct schedule *schedule, const struct job *job,
                               const struct trigger_state *slot, int64_t due_ms);
-// This node's claim for one due time, to be written.
+// Builds this node's claim for one due time, without writing it.
 struct ledger_claim schedule_claim_of(struct schedule *schedule, const struct job *job,
                                       const struct known_key *key, uint32_t attempt);
-// Of this node, in the id of the run that waits. Whoever hands one over goes by the one that was spoken.
+// Returns the generation used in a pending run's id: the one in the owner's claim for a dispatched attempt,
+// otherwise this node's own.
 uint64_t schedule_generation(const struct schedule *schedule, const struct job *job,
                              const struct known_key *key);
-// Shows the runner the definition of a job that has something in waiting, if it has not seen it. Of a flood
-// most are left for a later call, or for their start: it would have to read them all before the first START.
-void schedule_show(struct schedule *schedule, struct job *job);
-// Writes it, and shows the definition likewise.
+// Sends the runner the definition of a job with pending attempts, if not yet sent. Rate-limited, because the
+// runner would have to read a whole flood of definitions before the first START.
+void schedule_send_definition(struct schedule *schedule, struct job *job);
+// Writes the claim and sends the definition to the runner, like schedule_send_definition.
 void schedule_write_claim(struct schedule *schedule, struct job *job, const struct ledger_claim *claim);
-// Due times of the slot in (decided, until] get the status and the reason of `shape`; the cursor follows. How
-// many there were.
+// Writes a skip record, with the status and reason of `shape`, for the trigger's due times from its cursor to
+// `until_ms`, and advances the cursor. Returns their number.
 uint64_t schedule_settle_slot(struct schedule *schedule, struct job *job, struct trigger_state *slot,
                               int64_t until_ms, const struct ledger_verdict *shape);
-// The same of a stretch from `first` to last_ms, and of as many due times as `shape` says; no cursor moves.
+// Writes a skip record for the `shape->count` due times from `first` to `last_ms`. Does not move the cursor.
 void schedule_verdict(struct schedule *schedule, struct job *job, const struct known_key *first,
                       int64_t last_ms, const struct ledger_verdict *shape);
-// Ends one due time without a run; soon on disk (run/coalesce.h), in one piece with its neighbours.
+// Closes one due time without a run. The record may be delayed briefly and merged with its neighbours
+// (run/coalesce.h).
 void schedule_close(struct schedule *schedule, struct job *job, const struct known_key *key,
                     enum ledger_status status, const char *reason);
-// The same of one whose neighbours are known to be step_ms away; 0: it is written at once.
+// Like schedule_close, for due times that are `step_ms` apart. With 0 the record is written immediately.
 void schedule_close_due(struct schedule *schedule, struct job *job, const struct known_key *key,
                         uint64_t step_ms, const struct ledger_verdict *shape);
-// Ends an attempt of this node for which no command ran. `shape` has status, reason and, if any, started_ms.
+// Writes the result of a local attempt that ran no command. `shape` gives the status, reason and optional
+// started_ms.
 void schedule_close_attempt(struct schedule *schedule, struct job *job, const struct known_due *due,
                             const struct known_attempt *attempt, const struct ledger_result *shape);
-// Ends one whose deadline has passed (job/start_time.h).
+// Closes a due time whose deadline has passed (job/start_time.h).
 void schedule_close_expired(struct schedule *schedule, struct job *job, const struct known_key *key);
-// Ends one that was in waiting, as `skipped`.
+// Closes a pending attempt as `skipped`.
 void schedule_skip(struct schedule *schedule, struct job *job, const struct jobs_pending *pending,
                    const char *reason);
 

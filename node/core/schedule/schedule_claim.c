@@ -24,45 +24,45 @@ struct ledger_claim schedule_claim_of(struct schedule *schedule, const struct jo
         .epoch = job->tenure.epoch,
         .definition = job->spec.definition_id,
         .count = 1,
-        .at_ms = known_has_happened(key) ? cause_due_ms(schedule->causes, job, key) : schedule->self->wall_ms,
+        .at_ms = known_is_event(key) ? cause_due_ms(schedule->causes, job, key) : schedule->self->wall_ms,
     };
 }
 
-static const struct known_attempt *find_told(const struct job *job, const struct known_key *key)
+static const struct known_attempt *find_dispatched(const struct job *job, const struct known_key *key)
 {
-    const struct known_due *due = job->tenure.is_told ? known_find(&job->known, key) : NULL;
-    return due ? known_find_told(due) : NULL;
+    const struct known_due *due = job->tenure.is_executor ? known_find(&job->attempts, key) : NULL;
+    return due ? known_find_assigned(due) : NULL;
 }
 
 uint64_t schedule_generation(const struct schedule *schedule, const struct job *job,
                              const struct known_key *key)
 {
-    const struct known_attempt *told = find_told(job, key);
-    return told ? told->generation : schedule->self->generation;
+    const struct known_attempt *dispatched = find_dispatched(job, key);
+    return dispatched ? dispatched->generation : schedule->self->generation;
 }
 
-static void show(struct schedule *schedule, struct job *job)
+static void send_definition(struct schedule *schedule, struct job *job)
 {
-    if (schedule->self->now_ms >= schedule->shown_until_ms) {
-        schedule->shown_until_ms = schedule->self->now_ms + 1000;
-        schedule->shown_count = 0;
+    if (schedule->self->now_ms >= schedule->sent_until_ms) {
+        schedule->sent_until_ms = schedule->self->now_ms + 1000;
+        schedule->sent_count = 0;
     }
-    if (job->is_sent_to_runner || schedule->shown_count == SCHEDULE_SHOWN_COUNT_MAX)
+    if (job->is_sent_to_runner || schedule->sent_count == SCHEDULE_SENT_COUNT_MAX)
         return;
-    schedule->shown_count++;
-    launch_show(schedule, job);
+    schedule->sent_count++;
+    launch_send_definition(schedule, job);
 }
 
-void schedule_show(struct schedule *schedule, struct job *job)
+void schedule_send_definition(struct schedule *schedule, struct job *job)
 {
     if (job->pending.count)
-        show(schedule, job);
+        send_definition(schedule, job);
 }
 
 void schedule_write_claim(struct schedule *schedule, struct job *job, const struct ledger_claim *claim)
 {
     ledger_writer_claim(schedule->ledger, job, claim);
-    show(schedule, job);
+    send_definition(schedule, job);
 }
 
 struct known_key schedule_key(const struct schedule *schedule, const struct job *job,
@@ -74,8 +74,8 @@ struct known_key schedule_key(const struct schedule *schedule, const struct job 
                               .due_ms = due_ms};
 }
 
-// What others refuse must not be written (proto/ledger.h).
-static bool is_verdict(enum ledger_status status)
+// Returns true for the statuses that peers accept in a skip record (proto/ledger.h).
+static bool is_skip_status(enum ledger_status status)
 {
     return status > LEDGER_OPEN && status <= LEDGER_CANCELLED;
 }
@@ -83,14 +83,14 @@ static bool is_verdict(enum ledger_status status)
 void schedule_verdict(struct schedule *schedule, struct job *job, const struct known_key *first,
                       int64_t last_ms, const struct ledger_verdict *shape)
 {
-    assert(is_verdict(shape->status) && last_ms >= first->due_ms);
-    struct ledger_verdict made = *shape;
-    made.occurrence = jobs_occurrence(job, first);
-    made.last_due_ms = last_ms;
-    made.at_ms = schedule->self->wall_ms;
-    ledger_writer_note_verdict(job, &made);
-    watch_verdict(&schedule->answers->watch, job, &made);
-    ledger_writer_write_verdict(schedule->ledger, &made);
+    assert(is_skip_status(shape->status) && last_ms >= first->due_ms);
+    struct ledger_verdict record = *shape;
+    record.occurrence = jobs_occurrence(job, first);
+    record.last_due_ms = last_ms;
+    record.at_ms = schedule->self->wall_ms;
+    ledger_writer_apply_skip(job, &record);
+    watch_verdict(&schedule->answers->watch, job, &record);
+    ledger_writer_write_verdict(schedule->ledger, &record);
 }
 
 void schedule_close_attempt(struct schedule *schedule, struct job *job, const struct known_due *due,
@@ -106,38 +106,39 @@ void schedule_close_attempt(struct schedule *schedule, struct job *job, const st
     result.count = 1;
     result.generation = attempt->generation;
     result.definition = job->spec.definition_id;
-    ledger_writer_note_result(job, &result, &schedule->self->id);
+    ledger_writer_apply_result(job, &result, &schedule->self->id);
     ledger_writer_write_result(schedule->ledger, &result);
     watch_result(&schedule->answers->watch, job, &result);
     answer_run_ended(schedule->answers, &result.run);
 }
 
-// Only its executor closes an attempt that was handed over (rule 8): the owner waits for a result.
-static void close_told(struct schedule *schedule, struct job *job, const struct known_key *key,
-                       const struct ledger_verdict *shape)
+// Closes a dispatched attempt with a result rather than a skip record, because the owner waits for the
+// executor's result (rule 8).
+static void close_dispatched(struct schedule *schedule, struct job *job, const struct known_key *key,
+                             const struct ledger_verdict *shape)
 {
-    const struct known_attempt *told = find_told(job, key);
+    const struct known_attempt *dispatched = find_dispatched(job, key);
     const struct ledger_result result = {.status = shape->status, .reason = shape->reason};
-    if (told)
-        schedule_close_attempt(schedule, job, known_find(&job->known, key), told, &result);
+    if (dispatched)
+        schedule_close_attempt(schedule, job, known_find(&job->attempts, key), dispatched, &result);
 }
 
 void schedule_close_due(struct schedule *schedule, struct job *job, const struct known_key *key,
                         uint64_t step_ms, const struct ledger_verdict *shape)
 {
-    assert(is_verdict(shape->status));
-    if (job->tenure.is_told && !job->ranking.records_skips) {
-        close_told(schedule, job, key, shape);
+    assert(is_skip_status(shape->status));
+    if (job->tenure.is_executor && !job->ranking.records_skips) {
+        close_dispatched(schedule, job, key, shape);
         return;
     }
-    struct ledger_verdict made = *shape;
-    made.occurrence = jobs_occurrence(job, key);
-    made.last_due_ms = key->due_ms;
-    made.at_ms = schedule->self->wall_ms;
-    made.count = 1;
-    ledger_writer_note_verdict(job, &made);
-    watch_verdict(&schedule->answers->watch, job, &made);
-    coalesce_verdict(schedule->runs, &made, step_ms);
+    struct ledger_verdict record = *shape;
+    record.occurrence = jobs_occurrence(job, key);
+    record.last_due_ms = key->due_ms;
+    record.at_ms = schedule->self->wall_ms;
+    record.count = 1;
+    ledger_writer_apply_skip(job, &record);
+    watch_verdict(&schedule->answers->watch, job, &record);
+    coalesce_verdict(schedule->runs, &record, step_ms);
 }
 
 void schedule_close(struct schedule *schedule, struct job *job, const struct known_key *key,
@@ -149,7 +150,7 @@ void schedule_close(struct schedule *schedule, struct job *job, const struct kno
 
 void schedule_close_expired(struct schedule *schedule, struct job *job, const struct known_key *key)
 {
-    schedule_close(schedule, job, key, LEDGER_MISSED, start_time_why_over(schedule->jobs, job, key));
+    schedule_close(schedule, job, key, LEDGER_MISSED, start_time_why_expired(schedule->jobs, job, key));
 }
 
 uint64_t schedule_settle_slot(struct schedule *schedule, struct job *job, struct trigger_state *slot,
@@ -159,13 +160,13 @@ uint64_t schedule_settle_slot(struct schedule *schedule, struct job *job, struct
     if (!slot->compiled || !due_next(slot->compiled, slot->cursor.decided_ms, &first_ms) ||
         first_ms > until_ms)
         return 0;
-    struct ledger_verdict made = *shape;
-    made.count = due_count_between(slot->compiled, slot->cursor.decided_ms, until_ms, UINT32_MAX, &last_ms);
+    struct ledger_verdict record = *shape;
+    record.count = due_count_between(slot->compiled, slot->cursor.decided_ms, until_ms, UINT32_MAX, &last_ms);
     struct known_key key = schedule_key(schedule, job, slot, first_ms);
-    schedule_verdict(schedule, job, &key, last_ms, &made);
+    schedule_verdict(schedule, job, &key, last_ms, &record);
     assert(last_ms > slot->cursor.decided_ms && last_ms <= until_ms);
     cursor_advance(&slot->cursor, last_ms);
-    return made.count;
+    return record.count;
 }
 
 void schedule_skip(struct schedule *schedule, struct job *job, const struct jobs_pending *pending,
@@ -181,8 +182,8 @@ void schedule_skip(struct schedule *schedule, struct job *job, const struct jobs
 static int64_t unique_claim_ms(const struct schedule *schedule, const struct job *job, int64_t at_ms)
 {
     int64_t unique_ms = at_ms;
-    for (size_t i = 0; i < job->known.count && !job->known.items[i].key.due_ms; i++) {
-        const struct known_due *due = &job->known.items[i];
+    for (size_t i = 0; i < job->attempts.count && !job->attempts.items[i].key.due_ms; i++) {
+        const struct known_due *due = &job->attempts.items[i];
         if (due->attempt_count && node_id_equal(&due->attempts[0].executor, &schedule->self->id) &&
             due->attempts[0].claimed_ms < at_ms + 1000)
             unique_ms = MAX_OF(unique_ms, due->attempts[0].claimed_ms + 1);
@@ -193,15 +194,15 @@ static int64_t unique_claim_ms(const struct schedule *schedule, const struct job
 void schedule_attempt(struct schedule *schedule, struct job *job, const struct jobs_pending *pending)
 {
     assert(job->tenure.role == TENURE_OWNER && job->tenure.epoch.number > 0);
-    assert(pending->attempt <= LIMIT_ATTEMPT_MAX); // or others refuse the claim
+    assert(pending->attempt <= LIMIT_ATTEMPT_MAX); // peers would reject the claim otherwise
     struct jobs_pending added = *pending;
-    struct ledger_claim made = schedule_claim_of(schedule, job, &pending->key, pending->attempt);
-    if (!pending->key.due_ms && made.at_ms == schedule->self->wall_ms &&
-        !jobs_is_part(job, &pending->key.target) && !known_find(&job->known, &pending->key)) {
-        made.at_ms = unique_claim_ms(schedule, job, made.at_ms);
-        added.start_ms = MAX_OF(added.start_ms, made.at_ms);
+    struct ledger_claim record = schedule_claim_of(schedule, job, &pending->key, pending->attempt);
+    if (!pending->key.due_ms && record.at_ms == schedule->self->wall_ms &&
+        !jobs_is_task(job, &pending->key.target) && !known_find(&job->attempts, &pending->key)) {
+        record.at_ms = unique_claim_ms(schedule, job, record.at_ms);
+        added.start_ms = MAX_OF(added.start_ms, record.at_ms);
     }
     added.step_ms = coalesce_step_ms(job, &pending->key);
-    schedule_write_claim(schedule, job, &made);
+    schedule_write_claim(schedule, job, &record);
     jobs_add_pending(job, &added);
 }

@@ -25,7 +25,7 @@ bool schedule_can_run(const struct schedule *schedule, const struct job *job)
            owner_knows_zone(schedule->jobs, job, &schedule->self->id);
 }
 
-bool schedule_is_possible(const struct schedule *schedule, const struct job *job)
+bool schedule_can_claim(const struct schedule *schedule, const struct job *job)
 {
     return job->tenure.role == TENURE_OWNER && (!job->streak || job->streak->is_read) &&
            schedule_can_run(schedule, job);
@@ -33,7 +33,7 @@ bool schedule_is_possible(const struct schedule *schedule, const struct job *job
 
 bool schedule_may_start(const struct schedule *schedule, const struct job *job)
 {
-    return job->tenure.is_told ? schedule_can_run(schedule, job) : schedule_is_possible(schedule, job);
+    return job->tenure.is_executor ? schedule_can_run(schedule, job) : schedule_can_claim(schedule, job);
 }
 
 int64_t schedule_claim_time_ms(const struct schedule *schedule, const struct job *job,
@@ -52,15 +52,15 @@ int64_t schedule_claim_time_ms(const struct schedule *schedule, const struct job
     return end_ms ? end_ms : due_ms - SCHEDULE_AHEAD_MS;
 }
 
-// Without a run here: on another node, or in parts. A rollout that has stopped holds nothing up.
-static bool goes_on_elsewhere(const struct schedule *schedule, const struct job *job,
-                              const struct known_due *due)
+// Returns true if the due time is running on another node or as tasks. A stopped rollout does not count.
+static bool is_active_elsewhere(const struct schedule *schedule, const struct job *job,
+                                const struct known_due *due)
 {
     const struct known_attempt *open = known_open_attempt(due);
-    if (known_find_begun(due))
+    if (known_find_fanout(due))
         return !rollout_is_stopped(due, jobs_resumed_ms(job));
     if (!open || !job->tenure.epoch.number || ledger_epoch_compare(&open->running, &job->tenure.epoch) != 0 ||
-        jobs_is_part(job, &due->key.target))
+        jobs_is_task(job, &due->key.target))
         return false;
     return !fleet_is_gone(schedule->fleet, &open->executor);
 }
@@ -68,8 +68,8 @@ static bool goes_on_elsewhere(const struct schedule *schedule, const struct job 
 uint32_t schedule_count_active(const struct schedule *schedule, const struct job *job)
 {
     uint32_t count = job->spec.fanout_kind ? 0 : job->run_count + job->pending.queued_count;
-    for (size_t i = 0; i < job->known.count; i++)
-        count += goes_on_elsewhere(schedule, job, &job->known.items[i]);
+    for (size_t i = 0; i < job->attempts.count; i++)
+        count += is_active_elsewhere(schedule, job, &job->attempts.items[i]);
     return count;
 }
 
@@ -81,7 +81,7 @@ bool schedule_is_waiting(const struct job *job, const struct known_key *key)
     return false;
 }
 
-// Something that is due for itself waits as well: it goes first.
+// Returns true if `pending` is a backfill run and a regular attempt is also due, which takes precedence.
 static bool is_preceded(const struct schedule *schedule, const struct job *job,
                         const struct jobs_pending *pending)
 {
@@ -92,39 +92,39 @@ static bool is_preceded(const struct schedule *schedule, const struct job *job,
     return false;
 }
 
-bool schedule_is_let_in(const struct job *job, const struct jobs_pending *pending)
+bool schedule_is_admitted(const struct job *job, const struct jobs_pending *pending)
 {
-    return job->tenure.is_told || jobs_is_part(job, &pending->key.target);
+    return job->tenure.is_executor || jobs_is_task(job, &pending->key.target);
 }
 
-// After a takeover more due times may go on than the job allows: the runner would deny what is too much.
-static uint32_t count_here_max(const struct definition *definition)
+// Returns the most runs of the job that the runner allows on one node. After a takeover, more due times than
+// that may be active.
+static uint32_t local_run_limit(const struct definition *definition)
 {
     return definition_parallel_count(definition) *
            (definition->parts.kind == PARTS_SHARDS ? definition->parts.count : 1);
 }
 
-bool schedule_waits_for_nothing(const struct schedule *schedule, const struct job *job,
-                                const struct jobs_pending *pending)
+bool schedule_is_unblocked(const struct schedule *schedule, const struct job *job,
+                           const struct jobs_pending *pending)
 {
-    if (schedule_is_let_in(job, pending))
+    if (schedule_is_admitted(job, pending))
         return job->run_count + job->pending.queued_count <
-               count_here_max(jobs_definition(schedule->jobs, job));
+               local_run_limit(jobs_definition(schedule->jobs, job));
     uint32_t count = schedule_count_active(schedule, job);
-    bool has_room = !count || count < jobs_definition(schedule->jobs, job)->max_parallel;
-    return has_room && !is_preceded(schedule, job, pending);
+    bool is_below_limit = !count || count < jobs_definition(schedule->jobs, job)->max_parallel;
+    return is_below_limit && !is_preceded(schedule, job, pending);
 }
 
-// When something is to be done about what waits. Waiting for its turn, or for a run to end, it has its
-// deadline and its limit. The run may have ended when nothing could be started.
-static int64_t look_time_ms(const struct schedule *schedule, const struct job *job,
-                            const struct jobs_pending *pending)
+// Returns when a pending attempt next needs attention: at its start time if nothing blocks it, otherwise at
+// its deadline or wait limit.
+static int64_t next_check_ms(const struct schedule *schedule, const struct job *job,
+                             const struct jobs_pending *pending)
 {
-    if (!pending->entry &&
-        (pending->cause != FRAME_QUEUED || schedule_waits_for_nothing(schedule, job, pending)))
+    if (!pending->entry && (pending->cause != FRAME_QUEUED || schedule_is_unblocked(schedule, job, pending)))
         return pending->start_ms;
     int64_t deadline_ms = start_time_deadline_ms(schedule->jobs, job, &pending->key);
-    if (start_time_is_over(schedule->jobs, job, &pending->key))
+    if (start_time_is_expired(schedule->jobs, job, &pending->key))
         return MAX_OF(schedule->self->wall_ms, pending->start_ms);
     int64_t last_ms = MIN_OF(deadline_ms < schedule->self->wall_ms ? INT64_MAX : deadline_ms,
                              admission_limit_ms(schedule, job, pending));
@@ -135,10 +135,10 @@ void schedule_job(struct schedule *schedule, struct job *job)
 {
     int64_t wake_ms = INT64_MAX;
     if (schedule_may_start(schedule, job)) {
-        for (size_t i = 0; !job->stall && !job->tenure.is_told && i < job->trigger_count; i++)
+        for (size_t i = 0; !job->suspension && !job->tenure.is_executor && i < job->trigger_count; i++)
             wake_ms = MIN_OF(wake_ms, schedule_claim_time_ms(schedule, job, &job->triggers[i]));
         for (size_t i = 0; i < job->pending.count; i++)
-            wake_ms = MIN_OF(wake_ms, look_time_ms(schedule, job, &job->pending.items[i]));
+            wake_ms = MIN_OF(wake_ms, next_check_ms(schedule, job, &job->pending.items[i]));
     } else {
         jobs_leave_queue_all(schedule->jobs, job);
     }
@@ -153,7 +153,8 @@ bool schedule_is_too_late(const struct schedule *schedule, const struct job *job
 {
     bool is_on_time = cause == FRAME_SCHEDULED || cause == FRAME_CATCH_UP;
     bool is_late =
-        schedule->self->wall_ms > key->due_ms + SCHEDULE_LATE_MS; // what is not needs no definition
+        // Cheap test that avoids decoding the definition
+        schedule->self->wall_ms > key->due_ms + SCHEDULE_LATE_MS;
     return is_on_time && attempt == 1 && is_late &&
            schedule->self->wall_ms > misfire_latest_ms(schedule, job, key);
 }
@@ -161,5 +162,5 @@ bool schedule_is_too_late(const struct schedule *schedule, const struct job *job
 bool schedule_clock_is_settled(const struct schedule *schedule, const struct job *job)
 {
     const struct clock *clock = &schedule->self->clock;
-    return clock->is_begun && !(job->spec.needs_clock && clock->correction_ms);
+    return clock->was_checked && !(job->spec.needs_clock && clock->correction_ms);
 }

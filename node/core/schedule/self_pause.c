@@ -26,13 +26,13 @@ static void read_disk(struct schedule *schedule, struct job *job)
                                        .job = job->name,
                                        .limit = STREAK_COUNT_MAX};
     struct self_pause_reading *reading =
-        APPEND(schedule->readings, schedule->reading_count, schedule->reading_capacity);
+        APPEND(schedule->breaker_reads, schedule->breaker_read_count, schedule->breaker_read_capacity);
     reading->query = job->streak->query = query.query;
     snprintf(reading->job, sizeof reading->job, "%s", job->name);
     outbox_query(&schedule->self->outbox, &query);
 }
 
-void self_pause_follow(struct schedule *schedule, struct job *job)
+void self_pause_update(struct schedule *schedule, struct job *job)
 {
     if (!job->row || !job->row->active || !job->spec.has_circuit_breaker) {
         streak_free(job->streak);
@@ -54,7 +54,7 @@ int64_t self_pause_ms(const struct schedule *schedule, const struct job *job)
 {
     if (!job->streak || !job->streak->is_read || job->tenure.role != TENURE_OWNER)
         return 0;
-    return streak_paused_ms(job->streak, jobs_definition(schedule->jobs, job), &job->known);
+    return streak_paused_ms(job->streak, jobs_definition(schedule->jobs, job), &job->attempts);
 }
 
 static int by_query(const void *element, const void *key)
@@ -65,22 +65,23 @@ static int by_query(const void *element, const void *key)
 
 static bool find_reading(const struct schedule *schedule, uint64_t query, size_t *ret_at)
 {
-    return sorted_find(SORTED(schedule->readings, schedule->reading_count, by_query), &query, ret_at);
+    return sorted_find(SORTED(schedule->breaker_reads, schedule->breaker_read_count, by_query), &query,
+                       ret_at);
 }
 
-// NULL: it was deleted or changed meanwhile.
+// Returns the job that the query was for, or NULL if it has since been deleted or changed.
 static struct job *job_of(const struct schedule *schedule, const struct self_pause_reading *reading)
 {
     struct job *job = jobs_find(schedule->jobs, reading->job);
     return job && job->streak && job->streak->query == reading->query ? job : NULL;
 }
 
-// Where each node sees to the job, each counts its own failures.
-static bool counts(const struct schedule *schedule, const struct job *job, const struct event_row *row)
+// Returns true if the row counts toward the breaker. For a per-node job, each node counts only its own runs.
+static bool is_counted(const struct schedule *schedule, const struct job *job, const struct event_row *row)
 {
-    const struct ledger_occurrence *of = row_occurrence(row);
+    const struct ledger_occurrence *occurrence = row_occurrence(row);
     const struct node_id target = jobs_target(schedule->jobs, job);
-    return of && of->life == job->life && node_id_equal(&of->target, &target) &&
+    return occurrence && occurrence->life == job->life && node_id_equal(&occurrence->target, &target) &&
            (job->spec.is_per_node ? node_id_equal(&row->signer, &target)
                                   : !fleet_is_expelled(schedule->fleet, &row->signer));
 }
@@ -90,8 +91,8 @@ bool self_pause_row(struct schedule *schedule, uint64_t query, const struct even
     size_t at;
     if (!find_reading(schedule, query, &at))
         return false;
-    struct job *job = job_of(schedule, &schedule->readings[at]);
-    if (!job || !counts(schedule, job, row))
+    struct job *job = job_of(schedule, &schedule->breaker_reads[at]);
+    if (!job || !is_counted(schedule, job, row))
         return true;
     if (row->kind == EVENT_ROW_RESULT)
         streak_result(job->streak, &row->is.result);
@@ -105,13 +106,13 @@ bool self_pause_rows_done(struct schedule *schedule, uint64_t query)
     size_t at;
     if (!find_reading(schedule, query, &at))
         return false;
-    struct job *job = job_of(schedule, &schedule->readings[at]);
-    SORTED_REMOVE(schedule->readings, schedule->reading_count, at);
+    struct job *job = job_of(schedule, &schedule->breaker_reads[at]);
+    SORTED_REMOVE(schedule->breaker_reads, schedule->breaker_read_count, at);
     if (!job)
         return true;
     job->streak->query = 0;
     job->streak->is_read = true;
-    stall_follow(schedule, job);
+    stall_update(schedule, job);
     schedule_job(schedule, job);
     return true;
 }

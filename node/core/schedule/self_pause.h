@@ -1,10 +1,11 @@
-// self_pause.h - a job that failed too often in a row stands still until a person resumes or redefines it.
+// self_pause.h - circuit breaker: suspends a job after too many consecutive failures, until an operator
+// resumes or redefines it.
 //
-// No node can sign a pause, so it is no record: the owner finds it in the ledger (ledger/streak.h), and the
-// job stands still as a paused one does (stall.h). Memory may know nothing of failures that are days old. So
-// an owner starts nothing of such a job before it has read the newest due times from its disk, and those whom
-// it takes the job from hand over theirs (ownership/takeover.h). Who is not the owner judges nothing: it may
-// have missed a run that ended well.
+// Nodes cannot sign pauses, so there is no pause record. The owner derives the state from the ledger
+// (ledger/streak.h), and the job is suspended like a paused one (stall.h). Failures that are days old may not
+// be in memory, so an owner starts no run of such a job before reading the newest due times from its disk,
+// and peers send theirs during a takeover (ownership/takeover.h). Only the owner decides, because other nodes
+// may have missed a successful run.
 #ifndef NODE_CORE_SCHEDULE_SELF_PAUSE_H
 #define NODE_CORE_SCHEDULE_SELF_PAUSE_H
 
@@ -17,16 +18,18 @@ struct event_row;
 struct job;
 struct schedule;
 
-struct self_pause_reading { // of the disk, under way
+struct self_pause_reading { // a disk query in progress
     uint64_t query;
     char job[NAME_JOB_ROOM];
 };
 
-// The job's records or its owner may have changed. Gives it a streak exactly when it can pause itself.
-void self_pause_follow(struct schedule *schedule, struct job *job);
-// Wall time of the failure for which it stands still; 0: it does not, or that is for another node to say.
+// Creates, updates or frees the job's circuit breaker state. Call when the job's records or owner may have
+// changed.
+void self_pause_update(struct schedule *schedule, struct job *job);
+// Returns the wall time of the failure that tripped the breaker, or 0 if it has not tripped or this node is
+// not the owner.
 int64_t self_pause_ms(const struct schedule *schedule, const struct job *job);
-// False: the query is another room's.
+// Deliver results from the local disk. Both return false if the query does not belong to this module.
 bool self_pause_row(struct schedule *schedule, uint64_t query, const struct event_row *row);
 bool self_pause_rows_done(struct schedule *schedule, uint64_t query);
 

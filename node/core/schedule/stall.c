@@ -27,15 +27,15 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { NOTE_SIZE_MAX = 100 }; // of the note of a pause, in the reason it gives
+enum { NOTE_SIZE_MAX = 100 }; // bytes of a pause's note that are copied into the reason
 
-struct standing { // why a job stands still
+struct cause { // why a job is suspended
     enum ledger_status status;
-    int64_t from_ms; // wall; 0: not known, or since ever
+    int64_t from_ms; // wall time at which it began, or 0 if unknown
     struct reason reason;
 };
 
-// The pause that has been open for longest, and how many are.
+// Returns the oldest active pause, or NULL, and the number of active pauses.
 static const struct table_record *first_pause(const struct table_job *row, int64_t wall_ms, size_t *ret_count)
 {
     const struct table_record *first = NULL, *pause = NULL;
@@ -50,7 +50,7 @@ static const struct table_record *first_pause(const struct table_job *row, int64
     return first;
 }
 
-// Copies as much of the note as fits, cut between characters.
+// Copies the pause's note, truncated at a character boundary if necessary.
 static void copy_note(const struct table_record *record, char out[NOTE_SIZE_MAX + sizeof "..."])
 {
     struct arena arena = {0};
@@ -62,26 +62,26 @@ static void copy_note(const struct table_record *record, char out[NOTE_SIZE_MAX 
     arena_deinit(&arena);
 }
 
-static struct standing explain_pause(const struct schedule *schedule, const struct job *job)
+static struct cause explain_pause(const struct schedule *schedule, const struct job *job)
 {
     char note[NOTE_SIZE_MAX + sizeof "..."];
     size_t count;
     const struct table_record *pause =
         first_pause(jobs_row(schedule->jobs, job->name), schedule->self->wall_ms, &count);
     if (!pause)
-        return (struct standing){LEDGER_SKIPPED, 0, reason_make(REASON_PAUSED, "", 0, "", 0)};
+        return (struct cause){LEDGER_SKIPPED, 0, reason_make(REASON_PAUSED, "", 0, "", 0)};
     struct node_id signer = table_record_signer(pause);
     const struct authority_log_operator *user =
         authority_log_find_operator(&schedule->self->authority, &signer);
     copy_note(pause, note);
-    return (struct standing){
+    return (struct cause){
         LEDGER_SKIPPED, stamp_wall_ms(pause->stamp),
         reason_make(REASON_PAUSED, user ? user->name : "", pause->until_ms, note, count > 1 ? count : 0)};
 }
 
-static void judge(const struct schedule *schedule, const struct job *job, struct standing *ret)
+static void find_cause(const struct schedule *schedule, const struct job *job, struct cause *ret)
 {
-    *ret = (struct standing){0};
+    *ret = (struct cause){0};
     int64_t failed_ms = self_pause_ms(schedule, job);
     if (job->spec.is_paused) {
         *ret = explain_pause(schedule, job);
@@ -110,7 +110,7 @@ static void judge(const struct schedule *schedule, const struct job *job, struct
 
 bool stall_may_settle(const struct schedule *schedule, const struct job *job)
 {
-    return job->stall && schedule->self->is_ready && schedule->self->storage != EVENT_STORAGE_FAILED &&
+    return job->suspension && schedule->self->is_ready && schedule->self->storage != EVENT_STORAGE_FAILED &&
            schedule_clock_is_settled(schedule, job) &&
            (!job->spec.needs_clock || fleet_trusts_clock(schedule->fleet, &schedule->self->id, 0)) &&
            (job->tenure.role == TENURE_OWNER || job->ranking.records_skips);
@@ -118,12 +118,13 @@ bool stall_may_settle(const struct schedule *schedule, const struct job *job)
 
 static void settle(struct schedule *schedule, struct job *job, struct trigger_state *slot, int64_t until_ms)
 {
-    const struct ledger_verdict shape = {.status = job->stall->status, .reason = job->stall->reason};
-    int64_t *stretch_ms = &job->stall->stretch_ms[slot->trigger], first_ms;
+    const struct ledger_verdict shape = {.status = job->suspension->status,
+                                         .reason = job->suspension->reason};
+    int64_t *stretch_ms = &job->suspension->stretch_ms[slot->trigger], first_ms;
     if (!slot->compiled)
         return;
-    if (!*stretch_ms) // what was due before people stopped it was missed
-        (void)misfire_miss(schedule, job, slot, MIN_OF(job->stall->from_ms, until_ms));
+    if (!*stretch_ms) // due times from before the suspension count as missed
+        (void)misfire_miss(schedule, job, slot, MIN_OF(job->suspension->from_ms, until_ms));
     if (!due_next(slot->compiled, slot->cursor.decided_ms, &first_ms) || first_ms > until_ms)
         return;
     if (!*stretch_ms)
@@ -131,7 +132,7 @@ static void settle(struct schedule *schedule, struct job *job, struct trigger_st
     cursor_reset(&slot->cursor, *stretch_ms - 1); // the new skip record covers the whole range again
     uint64_t *counter = meter_outcome(&schedule->self->meter, shape.status, shape.reason), before = *counter;
     (void)schedule_settle_slot(schedule, job, slot, until_ms, &shape);
-    uint64_t *counted = &job->stall->counted[slot->trigger];
+    uint64_t *counted = &job->suspension->counted[slot->trigger];
     *counter -= MIN_OF(*counter - before, *counted);
     *counted += *counter - before;
 }
@@ -143,17 +144,17 @@ static void settle_now(struct schedule *schedule, struct job *job)
         int64_t until_ms = schedule->self->wall_ms, first_ms;
         if (!slot->compiled || !due_next(slot->compiled, slot->cursor.decided_ms, &first_ms))
             continue;
-        if (job->stall->status == LEDGER_BLOCKED)
+        if (job->suspension->status == LEDGER_BLOCKED)
             until_ms -= MAX_OF(misfire_window_ms(jobs_definition(schedule->jobs, job), slot, first_ms),
                                (int64_t)SCHEDULE_LATE_MS);
         settle(schedule, job, slot, until_ms);
     }
 }
 
-static void go_on(struct job *job)
+static void clear_suspension(struct job *job)
 {
-    free(job->stall);
-    job->stall = NULL;
+    free(job->suspension);
+    job->suspension = NULL;
 }
 
 // A clock's estimated error drifts all the time, which is not a new cause.
@@ -165,37 +166,37 @@ static bool is_same_cause(const char *old, const char *new)
            (reason_find(old, REASON_NODE_CLOCK_IMPRECISE) && reason_find(new, REASON_NODE_CLOCK_IMPRECISE));
 }
 
-void stall_follow(struct schedule *schedule, struct job *job)
+void stall_update(struct schedule *schedule, struct job *job)
 {
-    struct standing standing;
-    self_pause_follow(schedule, job);
-    judge(schedule, job, &standing);
-    bool is_same_status = standing.status == (job->stall ? job->stall->status : LEDGER_OPEN);
-    if (is_same_status && !job->stall)
+    struct cause cause;
+    self_pause_update(schedule, job);
+    find_cause(schedule, job, &cause);
+    bool is_same_status = cause.status == (job->suspension ? job->suspension->status : LEDGER_OPEN);
+    if (is_same_status && !job->suspension)
         return;
-    if (is_same_status && is_same_cause(job->stall->reason, standing.reason.packed)) {
-        reason_copy(job->stall->reason, sizeof job->stall->reason, standing.reason.packed);
+    if (is_same_status && is_same_cause(job->suspension->reason, cause.reason.packed)) {
+        reason_copy(job->suspension->reason, sizeof job->suspension->reason, cause.reason.packed);
         return;
     }
     if (is_same_status) // the job has been suspended without a break
-        standing.from_ms = job->stall->from_ms;
-    // The due times so far keep the old reason.
+        cause.from_ms = job->suspension->from_ms;
+    // Record the due times so far under the old reason.
     if (stall_may_settle(schedule, job))
         settle_now(schedule, job);
-    go_on(job);
-    if (standing.status == LEDGER_OPEN)
+    clear_suspension(job);
+    if (cause.status == LEDGER_OPEN)
         return;
-    job->stall = base_alloc(1, sizeof *job->stall);
-    *job->stall = (struct jobs_stall){.status = standing.status,
-                                      .from_ms = standing.from_ms,
-                                      .since_ms = schedule->self->wall_ms,
-                                      .write_ms = schedule->self->wall_ms + STALL_FIRST_MS};
-    reason_copy(job->stall->reason, sizeof job->stall->reason, standing.reason.packed);
-    if (reason_code(standing.reason.packed) == REASON_SELF_PAUSED)
-        story_write(schedule->self, job, NULL, standing.reason.packed);
+    job->suspension = base_alloc(1, sizeof *job->suspension);
+    *job->suspension = (struct jobs_stall){.status = cause.status,
+                                           .from_ms = cause.from_ms,
+                                           .since_ms = schedule->self->wall_ms,
+                                           .write_ms = schedule->self->wall_ms + STALL_FIRST_MS};
+    reason_copy(job->suspension->reason, sizeof job->suspension->reason, cause.reason.packed);
+    if (reason_code(cause.reason.packed) == REASON_SELF_PAUSED)
+        story_write(schedule->self, job, NULL, cause.reason.packed);
 }
 
-void stall_hand_over(struct schedule *schedule, struct job *job)
+void stall_flush(struct schedule *schedule, struct job *job)
 {
     if (stall_may_settle(schedule, job))
         settle_now(schedule, job);
@@ -203,26 +204,27 @@ void stall_hand_over(struct schedule *schedule, struct job *job)
 
 void stall_end(struct schedule *schedule, struct job *job, int64_t end_ms)
 {
-    bool may = stall_may_settle(schedule, job);
-    for (size_t i = 0; may && i < job->trigger_count; i++)
+    bool may_settle = stall_may_settle(schedule, job);
+    for (size_t i = 0; may_settle && i < job->trigger_count; i++)
         settle(schedule, job, &job->triggers[i], MIN_OF(end_ms, schedule->self->wall_ms));
-    go_on(job);
+    clear_suspension(job);
 }
 
-// What was claimed before the job came to stand still is not started any more.
+// Closes due attempts that were claimed before the suspension. Attempts of a blocked job keep waiting.
 static void close_pending(struct schedule *schedule, struct job *job)
 {
     size_t kept = 0;
-    assert(job->stall && job->tenure.role == TENURE_OWNER);
+    assert(job->suspension && job->tenure.role == TENURE_OWNER);
     for (size_t i = 0; i < job->pending.count; i++) {
         struct jobs_pending pending = job->pending.items[i];
-        bool is_over = job->stall->status != LEDGER_BLOCKED && pending.start_ms <= schedule->self->wall_ms;
+        bool is_over =
+            job->suspension->status != LEDGER_BLOCKED && pending.start_ms <= schedule->self->wall_ms;
         if (!is_over) {
             job->pending.items[kept++] = pending;
             continue;
         }
         jobs_leave_queue(schedule->jobs, job, &pending);
-        schedule_close(schedule, job, &pending.key, job->stall->status, job->stall->reason);
+        schedule_close(schedule, job, &pending.key, job->suspension->status, job->suspension->reason);
     }
     job->pending.count = kept;
 }
@@ -239,8 +241,8 @@ void stall_tick(struct schedule *schedule, struct job *job)
         return;
     if (job->tenure.role == TENURE_OWNER)
         close_pending(schedule, job);
-    if (schedule->self->wall_ms < job->stall->write_ms)
+    if (schedule->self->wall_ms < job->suspension->write_ms)
         return;
-    job->stall->write_ms = stall_next_write_ms(job->stall->since_ms, schedule->self->wall_ms);
+    job->suspension->write_ms = stall_next_write_ms(job->suspension->since_ms, schedule->self->wall_ms);
     settle_now(schedule, job);
 }

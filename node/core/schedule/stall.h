@@ -1,20 +1,21 @@
-// stall.h - jobs that stand still: what becomes of their due times, and who says so.
+// stall.h - suspended jobs: records why their due times did not run.
 //
-//   skipped   paused, also by itself (self_pause.h); or drained, for a job that each node sees to itself
-//   denied    its signer may not let it run any more, or it needs what this build has not
-//   blocked   no node that is here may run it, its time zone cannot be read, or (where each node sees to the
-//             job itself) the clock cannot be believed
+//     skipped   paused, by an operator or the circuit breaker (self_pause.h); or a per-node job on a
+//               drained node
+//     denied    the signer is no longer authorized, or the job needs a feature that this build lacks
+//     blocked   no live node is eligible, the time zone cannot be read, or (for a per-node job) the
+//               clock is not trusted
 //
-// Due times of a job that stands still get one verdict for the whole stretch. It is written by the job's
-// owner or, where no node may own it, by the first of its keepers: they keep and settle, they do not run.
-// While the stretch goes on, the verdict is written anew with a later end: after a minute, when it has become
-// eight times as long, and so on, at least once a day. So a long stretch costs few records, and is one for
-// whoever reads them (ledger/history_stretch.c). What is not written yet is open, with the same reason.
+// All due times of a suspension share one skip record. It is written by the job's owner or, if no node is
+// eligible, by its first replica, which records outcomes but runs nothing. While the suspension lasts, the
+// record is rewritten with a later end: after a minute, then whenever the range has grown eightfold, and at
+// least once a day. A long suspension thus costs few records and reads as one range
+// (ledger/history_stretch.c). Due times not yet written count as open, with the same reason.
 //
 // When the reason changes, the range ends and a new one starts.
 //
-// Nobody whose clock is not trusted judges due times of the calendar. Who is blocked may catch up: a due time
-// is given up as blocked only when it can no longer be caught up.
+// A node with an untrusted clock never closes calendar due times. A blocked job may still catch up, so a due
+// time is recorded as blocked only after its catch-up window has passed.
 #ifndef NODE_CORE_SCHEDULE_STALL_H
 #define NODE_CORE_SCHEDULE_STALL_H
 
@@ -30,17 +31,17 @@ enum {
     STALL_LONGEST_MS = 24 * 3600 * 1000,
 };
 
-// Something about the job changed. To be called before anything is claimed.
-void stall_follow(struct schedule *schedule, struct job *job);
-// It stands still, and it is for this node to say so.
+// Recomputes whether the job is suspended, and why. Call after any change to the job, before claiming.
+void stall_update(struct schedule *schedule, struct job *job);
+// Returns true if the job is suspended and this node is responsible for recording that.
 bool stall_may_settle(const struct schedule *schedule, const struct job *job);
-// Somebody takes the job: what passed while this node saw to it is written before that is answered.
-void stall_hand_over(struct schedule *schedule, struct job *job);
-// The schedule the job has here ended at this wall time. The definition may be gone.
+// Records the due times skipped so far. Called before answering another node's takeover.
+void stall_flush(struct schedule *schedule, struct job *job);
+// Ends the suspension because the job's schedule ended at `end_ms`. The definition may already be gone.
 void stall_end(struct schedule *schedule, struct job *job, int64_t end_ms);
-// When a stretch that began then, and is written now, is written again.
+// Returns when to rewrite a range that began at `since_ms` and is being written at `wall_ms`.
 int64_t stall_next_write_ms(int64_t since_ms, int64_t wall_ms);
-// Writes what is to be written by now; each second.
+// Writes any skip records that are due. Called once per second.
 void stall_tick(struct schedule *schedule, struct job *job);
 
 #endif

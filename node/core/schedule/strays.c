@@ -36,7 +36,7 @@ static void forget_output(struct strays *strays)
     strays->output_count = strays->output_capacity = 0;
 }
 
-void strays_keep_output(struct strays *strays, const struct event_output *output)
+void strays_hold_output(struct strays *strays, const struct event_output *output)
 {
     struct strays_output *kept = APPEND(strays->outputs, strays->output_count, strays->output_capacity);
     *kept = (struct strays_output){.output = *output};
@@ -44,7 +44,7 @@ void strays_keep_output(struct strays *strays, const struct event_output *output
     kept->output.data = buffer_view(&kept->data);
 }
 
-void strays_hear_output(struct schedule *schedule)
+void strays_replay_output(struct schedule *schedule)
 {
     for (size_t i = 0; i < schedule->strays.output_count; i++)
         run_events_output(schedule, &schedule->strays.outputs[i].output);
@@ -58,7 +58,7 @@ void strays_deinit(struct strays *strays)
     *strays = (struct strays){0};
 }
 
-static bool is_kept(const struct strays *strays, const struct frame *frame)
+static bool is_held(const struct strays *strays, const struct frame *frame)
 {
     for (size_t i = 0; i < strays->count; i++)
         if (strays->items[i].kind == frame->kind && run_id_equal(&strays->items[i].run, &frame->run))
@@ -66,14 +66,14 @@ static bool is_kept(const struct strays *strays, const struct frame *frame)
     return false;
 }
 
-bool strays_keep(struct schedule *schedule, const struct frame *frame)
+bool strays_hold(struct schedule *schedule, const struct frame *frame)
 {
     struct strays *strays = &schedule->strays;
     const struct record_id definition = {frame->start.definition};
     if (schedule->self->now_ms - schedule->self->booted_ms >= STRAYS_WAIT_MS ||
         table_find_record(&schedule->self->table, &definition))
         return false;
-    if (is_kept(strays, frame)) // the runner says again what is not acknowledged
+    if (is_held(strays, frame)) // the runner repeats unacknowledged frames
         return true;
     if (strays->count == STRAYS_COUNT_MAX)
         return false;
@@ -83,7 +83,7 @@ bool strays_keep(struct schedule *schedule, const struct frame *frame)
     return true;
 }
 
-void strays_follow(struct schedule *schedule, const struct job *job)
+void strays_on_job(struct schedule *schedule, const struct job *job)
 {
     struct strays *strays = &schedule->strays;
     for (size_t i = 0; i < strays->count;) {
@@ -110,10 +110,10 @@ static struct job *job_of_record(const struct schedule *schedule, const struct t
 static const struct known_attempt *find_attempt(const struct job *job, const struct run_id *id,
                                                 struct known_key *ret_key)
 {
-    for (size_t i = 0; i < job->known.count; i++) {
-        const struct known_attempt *attempt = known_find_attempt(&job->known.items[i], id);
+    for (size_t i = 0; i < job->attempts.count; i++) {
+        const struct known_attempt *attempt = known_find_attempt(&job->attempts.items[i], id);
         if (attempt) {
-            *ret_key = job->known.items[i].key;
+            *ret_key = job->attempts.items[i].key;
             return attempt;
         }
     }
@@ -135,11 +135,13 @@ static struct job *find_job(const struct schedule *schedule, const struct frame 
     return NULL;
 }
 
-// A claim of a time that never was is undone. Its run is never judged, so any version of its job will do.
-static bool is_named(const struct schedule *schedule, const struct job *job, const struct frame_start *start)
+// Returns true if START names the job's current definition. For a run started early by a clock jump, whose
+// result is discarded, any version will do.
+static bool matches_job(const struct schedule *schedule, const struct job *job,
+                        const struct frame_start *start)
 {
     const struct known_key key = {.due_ms = start->due_ms, .cause = start->cause_record};
-    if (!runs_is_unborn(schedule->runs, &key))
+    if (!runs_is_future(schedule->runs, &key))
         return hash_equal(&job->spec.definition_id, &start->definition);
     const struct table_record *record =
         table_find_record(&schedule->self->table, &(struct record_id){start->definition});
@@ -150,7 +152,7 @@ static bool is_named(const struct schedule *schedule, const struct job *job, con
 static struct known_key key_of_start(const struct schedule *schedule, const struct job *job,
                                      const struct frame_start *start)
 {
-    bool is_manual = start->trigger == FRAME_TRIGGER_ORDER;
+    bool is_manual = start->trigger == FRAME_TRIGGER_MANUAL;
     return (struct known_key){.schedule_version = is_manual ? 0 : job->spec.schedule_version,
                               .trigger = start->trigger,
                               .target = start->targeted ? schedule->self->id : parts_target(start->part),
@@ -158,9 +160,10 @@ static struct known_key key_of_start(const struct schedule *schedule, const stru
                               .cause = start->cause_record};
 }
 
-// The disk did not keep the claim. Until the run's result is written, this keeps it from being claimed anew.
-static void note_claim(const struct schedule *schedule, struct job *job, const struct known_key *key,
-                       const struct frame *frame)
+// Recreates in memory a claim that the disk lost, so that the due time is not claimed again before the result
+// is written.
+static void restore_claim(const struct schedule *schedule, struct job *job, const struct known_key *key,
+                          const struct frame *frame)
 {
     const struct ledger_claim claim = {.occurrence = jobs_occurrence(job, key),
                                        .run = frame->run,
@@ -171,7 +174,7 @@ static void note_claim(const struct schedule *schedule, struct job *job, const s
                                        .definition = frame->start.definition,
                                        .count = 1,
                                        .at_ms = frame->started_ms};
-    known_claim(&job->known, &claim);
+    known_claim(&job->attempts, &claim);
 }
 
 struct run *strays_adopt(struct schedule *schedule, const struct frame *frame)
@@ -181,12 +184,12 @@ struct run *strays_adopt(struct schedule *schedule, const struct frame *frame)
     if (!job)
         return NULL;
     const struct known_attempt *attempt = find_attempt(job, &frame->run, &key);
-    if (attempt ? attempt->status != LEDGER_OPEN : !job->row || !is_named(schedule, job, &frame->start))
+    if (attempt ? attempt->status != LEDGER_OPEN : !job->row || !matches_job(schedule, job, &frame->start))
         return NULL;
     if (!attempt) {
         key = key_of_start(schedule, job, &frame->start);
-        if (!runs_is_unborn(schedule->runs, &key))
-            note_claim(schedule, job, &key, frame);
+        if (!runs_is_future(schedule->runs, &key))
+            restore_claim(schedule, job, &key, frame);
     }
     struct run *run = runs_add(schedule->runs, &frame->run, job);
     run->key = key;
@@ -197,7 +200,7 @@ struct run *strays_adopt(struct schedule *schedule, const struct frame *frame)
     run->output_ended = frame->kind == FRAME_ENDED;
     admission_adopt(schedule, job, run);
     ending_prepare(schedule, run);
-    log_resume(schedule->runs, &run->log, frame->taken);
+    log_resume(schedule->runs, &run->log, frame->consumed);
     if (frame->kind == FRAME_RUNNING)
         story_add(schedule->self, job, &run->key, REASON_LOG_ADOPTED);
     return run;

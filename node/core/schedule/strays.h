@@ -1,11 +1,11 @@
-// strays.h - runs that the runner tells of and this process did not start.
+// strays.h - adopts orphan runs: runs that the runner reports but that this process did not start.
 //
-// They are of the network process before this one. Where their claim or their definition is known, they are
-// adopted as if they had been started here.
+// They were started by the previous network process. If their claim or definition is known, they are adopted
+// as if this process had started them.
 //
-// A full disk refuses definitions, which are at the others' too. A network process that begins anew without
-// them is told at once what runs here, and would take it for nothing it knows: somebody else would start it
-// again, and its result would be thrown away. So it waits until the others have told the definition.
+// A node with a full disk may not have stored a definition that its peers have. After a restart it would not
+// recognize that job's runs, so another node would start them again and their results would be discarded.
+// Reports of unknown runs are therefore held until peers have resent the definition.
 #ifndef NODE_CORE_SCHEDULE_STRAYS_H
 #define NODE_CORE_SCHEDULE_STRAYS_H
 
@@ -20,29 +20,30 @@ struct run;
 struct schedule;
 
 enum {
-    STRAYS_COUNT_MAX = 2 * LIMIT_RUNNING_COUNT_MAX, // that it runs, and that it ended
-    STRAYS_WAIT_MS = 60000,                         // after the start of this process
+    STRAYS_COUNT_MAX = 2 * LIMIT_RUNNING_COUNT_MAX, // one RUNNING and one ENDED frame per run
+    STRAYS_WAIT_MS = 60000,                         // how long after startup unknown runs are held
 };
 
 struct strays {
-    struct frame *items; // owned, in the order they came; without data
+    struct frame *items; // owned; held frames in order of arrival, without their data
     size_t count, capacity;
     struct strays_output *outputs; // owned
     size_t output_count, output_capacity;
 };
 
 void strays_deinit(struct strays *strays);
-// Takes in a run that RUNNING or ENDED tells of. NULL: its result is written, or nobody here knows what it is
-// a run of.
+// Adopts the run reported by a RUNNING or ENDED frame. Returns NULL if its result is already written or its
+// job is unknown.
 struct run *strays_adopt(struct schedule *schedule, const struct frame *frame);
-// RUNNING or ENDED of a run that is unknown here. True: it may become known, and nothing is answered yet.
-bool strays_keep(struct schedule *schedule, const struct frame *frame);
-// The job has a definition: the runs of it are taken in.
-void strays_follow(struct schedule *schedule, const struct job *job);
+// Holds a RUNNING or ENDED frame of an unknown run. Returns true if the frame is held and must not be
+// acknowledged yet.
+bool strays_hold(struct schedule *schedule, const struct frame *frame);
+// Adopts the held runs of a job whose definition has arrived.
+void strays_on_job(struct schedule *schedule, const struct job *job);
 
-// What runs say before this node is ready to adopt them. It is told only once, and nothing leaves a pipe
-// meanwhile, so there is no more of it than the pipes hold.
-void strays_keep_output(struct strays *strays, const struct event_output *output);
-void strays_hear_output(struct schedule *schedule); // they are adopted
+// Buffers output that arrives before this node is ready to adopt runs. It is delivered only once; the pipes
+// are not drained meanwhile, which bounds its size.
+void strays_hold_output(struct strays *strays, const struct event_output *output);
+void strays_replay_output(struct schedule *schedule); // replays that output after adoption
 
 #endif

@@ -1,12 +1,13 @@
-// whole.h - a due time that is carried out in parts (proto/parts.h): shards, N nodes, rolling.
+// whole.h - fan-out: runs one due time as several tasks (proto/parts.h), whether sharded, on N nodes or
+// rolling.
 //
-// The whole is claimed, waits and is judged like any due time. Where another would enter the queue, its parts
-// are claimed instead: all at once, or batch after batch (ledger/rollout.h), each for the node where it
-// belongs (handover.h). A part is retried and recovered like any attempt. When none is left the owner writes
-// the result of the whole, which is ok if all of them are; that is what alerts, `after` and `pause_after` go
-// by.
+// A fan-out run is claimed, delayed and checked like any due time. Instead of entering the run queue, it
+// claims its tasks, all at once or in batches (ledger/rollout.h), each for the node where it belongs
+// (handover.h). Tasks are retried and recovered like any attempt. When none is left, the owner writes the
+// result of the fan-out run, which is ok only if all tasks are. Alerts, `after` and `pause_after` use that
+// result.
 //
-// Whoever takes the job and finds parts claims the whole again and goes on, however late it is.
+// A new owner that finds tasks claims the fan-out run again and continues it, however late.
 #ifndef NODE_CORE_SCHEDULE_WHOLE_H
 #define NODE_CORE_SCHEDULE_WHOLE_H
 
@@ -18,12 +19,14 @@ struct known_due;
 struct known_key;
 struct schedule;
 
-void whole_begin(struct job *job, const struct known_key *key); // this node has claimed it, and it is let in
-// Nobody carries out this attempt of a due time. False: it is no whole that had begun.
-bool whole_take_up(struct schedule *schedule, struct job *job, const struct known_due *due, uint32_t attempt);
-// Claims the parts whose turn it is, and ends the wholes that have none left. When one ended, and each
+void whole_begin(struct job *job, const struct known_key *key); // starts a claimed and admitted fan-out run
+// Resumes a fan-out run that lost its owner. Returns false if the due time is not a fan-out run or has not
+// started.
+bool whole_resume(struct schedule *schedule, struct job *job, const struct known_due *due, uint32_t attempt);
+// Claims the next tasks and ends the fan-out runs that have none left. Called when a task ends, and once per
 // second.
 void whole_advance(struct schedule *schedule, struct job *job);
-void whole_abandon(struct schedule *schedule, struct job *job, const char *reason); // all that have begun
+// Skips all started fan-out runs
+void whole_abandon(struct schedule *schedule, struct job *job, const char *reason);
 
 #endif

@@ -25,7 +25,7 @@ void clock_load(struct self *self, const char *key, struct bytes value)
     else if (strcmp(key, CLOCK_VOUCHED_KEY) == 0)
         self->clock.vouched_ms = value_ms;
     else if (strcmp(key, CLOCK_OLD_KEY) == 0)
-        self->clock.old_ms = self->clock.old_stored_ms = value_ms;
+        self->clock.aging_ms = self->clock.aging_stored_ms = value_ms;
 }
 
 bool clock_is_trusted(const struct self *self)
@@ -35,7 +35,7 @@ bool clock_is_trusted(const struct self *self)
 
 bool clock_is_in_doubt(const struct self *self)
 {
-    return self->clock.ask_until_ms > 0;
+    return self->clock.query_until_ms > 0;
 }
 
 bool clock_is_disputed(const struct self *self)
@@ -48,18 +48,18 @@ uint32_t clock_error_ms(const struct self *self)
     return self->clock.error_ms;
 }
 
-int64_t clock_old_ms(const struct self *self)
+int64_t clock_aging_ms(const struct self *self)
 {
-    return MIN_OF(self->clock.old_ms, self->wall_ms);
+    return MIN_OF(self->clock.aging_ms, self->wall_ms);
 }
 
 int64_t clock_horizon_ms(const struct self *self)
 {
     const struct clock *clock = &self->clock;
     int64_t wall_ms = self->wall_ms;
-    if (!self->is_ready && clock->shown_ms < clock->built_ms)
+    if (!self->is_ready && clock->system_ms < clock->built_ms)
         return INT64_MAX;
-    if (!self->is_ready) // it may be that clock which is wrong
+    if (!self->is_ready) // during startup our own clock may be the one that is behind
         wall_ms = MAX_OF(wall_ms, clock->stored_ms + CLOCK_STORE_MS);
     return wall_ms + LEARN_AHEAD_MS;
 }
@@ -67,7 +67,7 @@ int64_t clock_horizon_ms(const struct self *self)
 bool clock_is_known(const struct self *self)
 {
     const struct clock *clock = &self->clock;
-    return clock->is_begun && !clock->ask_until_ms && (!clock->is_distrusted || clock->is_of_others);
+    return clock->was_checked && !clock->query_until_ms && (!clock->is_distrusted || clock->follows_peers);
 }
 
 bool clock_is_sure(const struct self *self)

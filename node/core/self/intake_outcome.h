@@ -1,30 +1,30 @@
-// intake_outcome.h - what became of a signed record that came in.
+// intake_outcome.h - origin and outcome codes for ingesting a signed record.
 //
-// Records enter through intake/intake.h. These words stand so far below it because rooms in between take
-// records as well, each of its own kind (cause/emissions.h), and answer in the same way.
+// Records enter through intake/intake.h. These types are declared in a lower layer because intermediate
+// modules (cause/emissions.h) ingest their own record kinds and return the same codes.
 #ifndef NODE_CORE_SELF_INTAKE_OUTCOME_H
 #define NODE_CORE_SELF_INTAKE_OUTCOME_H
 
 #include "proto/ids.h"
 
 enum intake_origin {
-    INTAKE_DISK,   // verified before it was stored
-    INTAKE_PERSON, // through the control socket: may be refused where a peer's must be merged
+    INTAKE_DISK,   // from the local disk; verified before it was stored
+    INTAKE_CLIENT, // from the control socket; may be rejected where a peer's record must be merged
     INTAKE_PEER,
-    INTAKE_GUEST, // of who joins here: as a peer's, but it waits until that is durable
+    INTAKE_JOINING, // from a joining node; like a peer's record, but the reply waits for the disk
 };
 
-enum intake_outcome { // 0: taken and new
+enum intake_outcome { // 0 means that the record is new and was accepted
     INTAKE_KNOWN = 1,
     INTAKE_REFUSED,
-    INTAKE_SIGNER_UNKNOWN, // ask the sender for its authority log first
+    INTAKE_SIGNER_UNKNOWN, // fetch the sender's authority log first
 };
 
-struct intake_note {
+struct intake_result {
     struct record_id id;
-    uint64_t stamp;   // of a record of the table
-    const char *text; // why it was refused
-    uint64_t ticket;  // of the write that makes it durable; 0: none
+    uint64_t stamp;   // the record's stamp, for job table records
+    const char *text; // why the record was rejected
+    uint64_t ticket;  // ticket of the write that stores the record, or 0 if none
 };
 
 #endif

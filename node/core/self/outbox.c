@@ -8,7 +8,7 @@ enum { OUTBOX_OWNED_MAX = 4 };
 struct outbox_entry {
     struct outbox_entry *next;
     struct effect effect;
-    void *owned[OUTBOX_OWNED_MAX]; // what the effect points to
+    void *owned[OUTBOX_OWNED_MAX]; // copies of the data that the effect points to
     size_t owned_count;
 };
 
@@ -55,7 +55,7 @@ static struct outbox_entry *append(struct outbox *outbox, enum effect_kind kind)
     return entry;
 }
 
-static const void *keep(struct outbox_entry *entry, const void *data, size_t size)
+static const void *copy_data(struct outbox_entry *entry, const void *data, size_t size)
 {
     assert(entry->owned_count < OUTBOX_OWNED_MAX);
     void *copy = base_copy(data, size);
@@ -63,14 +63,14 @@ static const void *keep(struct outbox_entry *entry, const void *data, size_t siz
     return copy;
 }
 
-static struct bytes keep_bytes(struct outbox_entry *entry, struct bytes bytes)
+static struct bytes copy_bytes(struct outbox_entry *entry, struct bytes bytes)
 {
-    return bytes.size ? bytes_of(keep(entry, bytes.data, bytes.size), bytes.size) : (struct bytes){0};
+    return bytes.size ? bytes_of(copy_data(entry, bytes.data, bytes.size), bytes.size) : (struct bytes){0};
 }
 
-static const char *keep_text(struct outbox_entry *entry, const char *text)
+static const char *copy_text(struct outbox_entry *entry, const char *text)
 {
-    return text ? keep(entry, text, strlen(text) + 1) : NULL;
+    return text ? copy_data(entry, text, strlen(text) + 1) : NULL;
 }
 
 uint64_t outbox_write(struct outbox *outbox, const struct effect_write *write)
@@ -80,13 +80,13 @@ uint64_t outbox_write(struct outbox *outbox, const struct effect_write *write)
     *kept = *write;
     outbox->ticket += !write->can_wait;
     kept->ticket = outbox->ticket;
-    kept->envelope = keep_bytes(entry, write->envelope);
-    kept->value = keep_bytes(entry, write->value);
-    kept->key = keep_text(entry, write->key);
+    kept->envelope = copy_bytes(entry, write->envelope);
+    kept->value = copy_bytes(entry, write->value);
+    kept->key = copy_text(entry, write->key);
     if (write->kind == EFFECT_WRITE_STORY)
-        kept->story.what = keep_text(entry, write->story.what);
+        kept->story.what = copy_text(entry, write->story.what);
     else
-        kept->job = keep_text(entry, write->job);
+        kept->job = copy_text(entry, write->job);
     return kept->ticket;
 }
 
@@ -101,15 +101,15 @@ void outbox_query(struct outbox *outbox, const struct effect_query *query)
 {
     struct outbox_entry *entry = append(outbox, EFFECT_QUERY);
     entry->effect.is.query = *query;
-    entry->effect.is.query.job = keep_text(entry, query->job ? query->job : "");
-    entry->effect.is.query.ids = keep_bytes(entry, query->ids);
+    entry->effect.is.query.job = copy_text(entry, query->job ? query->job : "");
+    entry->effect.is.query.ids = copy_bytes(entry, query->ids);
 }
 
 void outbox_frame(struct outbox *outbox, const struct frame *frame)
 {
     struct outbox_entry *entry = append(outbox, EFFECT_FRAME);
     entry->effect.is.frame = *frame;
-    entry->effect.is.frame.data = keep_bytes(entry, frame->data);
+    entry->effect.is.frame.data = copy_bytes(entry, frame->data);
 }
 
 void outbox_reply(struct outbox *outbox, uint64_t client, const struct control_reply *reply)
@@ -127,7 +127,7 @@ void outbox_datagram(struct outbox *outbox, const struct address *to, struct byt
 {
     struct outbox_entry *entry = append(outbox, EFFECT_DATAGRAM);
     entry->effect.is.datagram.to = *to;
-    entry->effect.is.datagram.data = keep_bytes(entry, data);
+    entry->effect.is.datagram.data = copy_bytes(entry, data);
 }
 
 void outbox_stream(struct outbox *outbox, enum effect_kind kind, uint64_t stream, const struct address *to,
@@ -137,7 +137,7 @@ void outbox_stream(struct outbox *outbox, enum effect_kind kind, uint64_t stream
     entry->effect.is.stream.stream = stream;
     if (to)
         entry->effect.is.stream.to = *to;
-    entry->effect.is.stream.data = keep_bytes(entry, data);
+    entry->effect.is.stream.data = copy_bytes(entry, data);
 }
 
 void outbox_notice(struct outbox *outbox, enum effect_level level, const char *format, ...)
@@ -146,7 +146,7 @@ void outbox_notice(struct outbox *outbox, enum effect_level level, const char *f
     FORMAT_TEXT(text, format);
     struct outbox_entry *entry = append(outbox, EFFECT_NOTICE);
     entry->effect.is.notice.level = level;
-    entry->effect.is.notice.text = keep_text(entry, text);
+    entry->effect.is.notice.text = copy_text(entry, text);
 }
 
 void outbox_exit(struct outbox *outbox)
@@ -154,7 +154,7 @@ void outbox_exit(struct outbox *outbox)
     append(outbox, EFFECT_EXIT);
 }
 
-void outbox_again(struct outbox *outbox)
+void outbox_restart(struct outbox *outbox)
 {
-    append(outbox, EFFECT_AGAIN);
+    append(outbox, EFFECT_RESTART);
 }

@@ -18,8 +18,8 @@ enum query_owner {
     QUERY_METRICS,
 };
 
-// Returns an id that is unique within this process and never 0, which stands for the rows loaded at startup.
-// Consecutive calls with the same owner return consecutive ids.
+// Returns an id that is unique within this process. It is never 0, which is reserved for the rows loaded at
+// startup. Consecutive calls with the same owner return consecutive ids.
 uint64_t query_id_new(struct self *self, enum query_owner owner);
 enum query_owner query_id_owner(uint64_t id);
 

@@ -18,9 +18,9 @@ void runner_feed_bytes(struct self *self, struct bytes envelope)
     outbox_frame(&self->outbox, &frame);
 }
 
-// What stops jobs must be known before anything starts. Definitions the runner asks for when it needs
-// them: it remembers which ones are in force, and a fleet may have a hundred thousand.
-static bool stops(const struct table_record *record)
+// Returns true for the record kinds that the runner must have before it starts anything. Definitions are not
+// pushed, because a fleet may have 100,000 of them.
+static bool is_stop_record(const struct table_record *record)
 {
     return record->kind == TABLE_RECORD_PAUSE || record->kind == TABLE_RECORD_RESUME ||
            record->kind == TABLE_RECORD_DELETE;
@@ -31,7 +31,7 @@ void runner_feed_stops(struct self *self)
     struct table_job *job = NULL;
     while ((job = table_next_job(&self->table, job)))
         for (const struct table_record *record = NULL; (record = table_job_next_record(job, record));)
-            if (record->is_live && stops(record))
+            if (record->is_live && is_stop_record(record))
                 runner_feed_bytes(self, table_record_bytes(record));
 }
 
@@ -40,7 +40,7 @@ void runner_feed_node(struct self *self, const struct node_id *id)
     CLEANUP(record_queue_deinit) struct record_queue proof = {0};
     struct record_id record;
     directory_prove(&self->directory, id, &proof);
-    while (record_queue_take(&proof, &record))
+    while (record_queue_pop(&proof, &record))
         runner_feed_bytes(self, directory_record_bytes(directory_find_record(&self->directory, &record)));
 }
 

@@ -1,7 +1,7 @@
-// runner_feed.h - what the runner is shown, so that it can judge for itself.
+// runner_feed.h - sends the runner the signed records that it needs to authorize runs independently.
 //
-// It believes no word of this process about a job. It gets signed records as they are, and verifies them
-// again. What stops jobs it is shown at once; definitions it asks for when it needs them.
+// The runner does not trust the network process; it receives the original signed records and verifies them
+// again. Records that stop jobs are pushed at once, while definitions are sent on request.
 #ifndef NODE_CORE_SELF_RUNNER_FEED_H
 #define NODE_CORE_SELF_RUNNER_FEED_H
 
@@ -11,14 +11,14 @@ struct hash;
 struct node_id;
 struct self;
 
-// Everything the runner has to know, after it or this process was started.
+// Sends the runner its initial state, after either process has started.
 void runner_feed_all(struct self *self);
-// The pauses, resumes and deletions that are in force.
+// Sends all pause, resume and delete records that are in effect.
 void runner_feed_stops(struct self *self);
-// What proves who the node is: its admission and all that this rests on.
+// Sends the records that authenticate a node: its admission and the chain that it depends on.
 void runner_feed_node(struct self *self, const struct node_id *id);
-// A record of the table, or an event with what proves its signer. Nothing where it is not here.
+// Sends a job table record, or an event together with proof of its signer. Does nothing if the id is unknown.
 void runner_feed_record(struct self *self, const struct hash *id);
-void runner_feed_bytes(struct self *self, struct bytes envelope); // any signed record, whole
+void runner_feed_bytes(struct self *self, struct bytes envelope); // sends one complete signed record
 
 #endif

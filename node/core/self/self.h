@@ -1,6 +1,6 @@
-// self.h - this node alone: who it is, what time it is, what it knows, and what it wants done.
+// self.h - this node's own state: identity, current time, replicated data and pending effects.
 //
-// Every room stands on this one. What other nodes are and do begins with membership/fleet.h.
+// Every core module depends on this one. State about other nodes starts in membership/fleet.h.
 #ifndef NODE_CORE_SELF_SELF_H
 #define NODE_CORE_SELF_SELF_H
 
@@ -28,25 +28,25 @@ struct self {
     uint8_t datagram_secret[32];
     struct fleet_id fleet;
     uint8_t instance[16];
-    uint64_t generation; // of this process; part of the ids of its runs
-    uint64_t spoken; // the one it tells the others: higher where another process had its key (inbox/twin.h)
-    uint64_t booted_ms; // monotonic
+    uint64_t generation; // boot counter of this process; part of its run ids
+    uint64_t announced;  // generation announced to peers; raised to override a clone (inbox/twin.h)
+    uint64_t booted_ms;  // monotonic time at which this process started
     struct address addresses[LIMIT_ADDRESS_COUNT_MAX];
     size_t address_count;
     enum member_confined confined;
     char confined_text[LIMIT_TEXT_SIZE_MAX];
     char version[NAME_ROOM];
     bool drained;
-    bool is_expelled;          // and told so
-    uint16_t slots;            // processes that the runner can hold, it says; 0: it cannot start any
-    struct resources capacity; // what this node has for runs; points to:
+    bool is_expelled;          // this node has learned that it was expelled
+    uint16_t slots;            // number of processes that the runner can run at once; may be 0
+    struct resources capacity; // resources available for runs; points into `resources`
     struct resources_item resources[RESOURCES_COUNT_MAX];
 
     bool is_booted, is_loaded;
-    bool is_runner_ready; // it has told which runs live
-    bool is_ready;        // loaded and runner ready: may own jobs
+    bool is_runner_ready; // the runner has reported the runs in progress
+    bool is_ready;        // the disk is loaded and the runner is ready, so this node may own jobs
     enum event_storage storage;
-    uint64_t settled_ticket; // every write up to here is settled
+    uint64_t settled_ticket; // all writes up to this ticket have completed
 
     // The time of the event being handled.
     uint64_t now_ms;
@@ -54,22 +54,22 @@ struct self {
     uint64_t boottime_ns;
     struct clock clock;
     struct stamp_clock stamps;
-    struct random random; // all chance in the core comes from it
+    struct random random; // the core's only source of randomness
 
     struct authority_log authority;
     struct directory directory;
     struct table table;
-    struct event_set events; // that were emitted and have not expired (cause/emissions.h)
+    struct event_set events; // unexpired custom events (cause/emissions.h)
     struct zones zones;
 
     struct meter meter;
     struct outbox outbox;
-    uint64_t last_query;     // the last query number given
-    uint64_t rejected;       // records and packets refused since start
-    struct effort {          // of the present step; the simulator knows what is too much
-        uint64_t scores;     // of a job and a node
-        uint64_t signatures; // of others, verified
-        bool is_brief;       // it goes on with nothing that earlier steps had to leave (core.c)
+    uint64_t last_query;     // counter for query ids
+    uint64_t rejected;       // number of records and packets rejected since startup
+    struct effort {          // work done in the current step; the simulator checks it against limits
+        uint64_t scores;     // (job, node) rendezvous scores computed
+        uint64_t signatures; // peer signatures verified
+        bool is_brief;       // this step does not work on the backlog of earlier steps (core.c)
     } effort;
 };
 

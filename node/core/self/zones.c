@@ -26,9 +26,9 @@ struct zones_item *zones_find_item(const struct zones *zones, const char *name)
     return NULL;
 }
 
-static void want(struct self *self, const char *name)
+static void request_zone(struct self *self, const char *name)
 {
-    struct frame frame = {.kind = FRAME_ZONE_WANT};
+    struct frame frame = {.kind = FRAME_ZONE_REQUEST};
     snprintf(frame.zone, sizeof frame.zone, "%s", name);
     outbox_frame(&self->outbox, &frame);
 }
@@ -47,7 +47,7 @@ const struct zone *zones_find(struct self *self, const char *name, const char **
         item = APPEND(self->zones.items, self->zones.count, self->zones.capacity);
         *item = (struct zones_item){0};
         snprintf(item->name, sizeof item->name, "%s", name);
-        want(self, name);
+        request_zone(self, name);
     }
     *ret_problem = item->problem;
     return item->zone;
@@ -61,5 +61,5 @@ const char *zones_problem(const struct zones *zones, const char *name)
 
 void zones_want_version(struct self *self)
 {
-    want(self, FRAME_ZONE_VERSION);
+    request_zone(self, FRAME_ZONE_VERSION);
 }

@@ -10,7 +10,7 @@
 
 #include <string.h>
 
-enum { SOURCE_SIZE_MAX = 8 }; // of an IPv6 address the part that names a network
+enum { SOURCE_SIZE_MAX = 8 }; // bytes in the network prefix of an IPv6 address
 
 static bool is_unproved(const struct link *link)
 {
@@ -33,15 +33,16 @@ static bool is_from_member(const struct net *net, const struct address *peer)
     return false;
 }
 
-static bool goes_first(const struct link *one, const struct link *other)
+static bool evicts_first(const struct link *one, const struct link *other)
 {
     if (one->is_from_member != other->is_from_member)
         return other->is_from_member;
-    return one->id < other->id; // the numbers of accepted ones rise
+    return one->id < other->id; // ids of accepted links increase, so the lower is older
 }
 
-// Gives one up where more than `limit` are unproved, of `source` or (NULL) in all.
-static void thin_out(struct net *net, const struct address *source, size_t limit)
+// Closes one unauthenticated link if there are more than `limit` from `source`, or in total if `source` is
+// NULL.
+static void evict_one(struct net *net, const struct address *source, size_t limit)
 {
     struct link *first = NULL;
     size_t count = 0;
@@ -50,19 +51,19 @@ static void thin_out(struct net *net, const struct address *source, size_t limit
         if (!is_unproved(link) || (source && !is_same_source(&link->peer, source)))
             continue;
         count++;
-        if (!first || goes_first(link, first))
+        if (!first || evicts_first(link, first))
             first = link;
     }
     if (count > limit)
-        links_give_up(net, first);
+        links_close(net, first);
 }
 
 void connection_limit_accepted(struct net *net, struct link *link)
 {
     const struct address source = link->peer;
     link->is_from_member = is_from_member(net, &source);
-    thin_out(net, &source, CONNECTION_LIMIT_UNPROVED_OF_SOURCE);
-    thin_out(net, NULL, CONNECTION_LIMIT_UNPROVED);
+    evict_one(net, &source, CONNECTION_LIMIT_UNPROVED_OF_SOURCE);
+    evict_one(net, NULL, CONNECTION_LIMIT_UNPROVED);
 }
 
 void connection_limit_proved(struct net *net, const struct link *link)
@@ -83,7 +84,7 @@ void connection_limit_proved(struct net *net, const struct link *link)
             oldest_of_node = other;
     }
     if (of_node > CONNECTION_LIMIT_OF_NODE)
-        links_give_up(net, oldest_of_node);
+        links_close(net, oldest_of_node);
     else if (count > CONNECTION_LIMIT_PROVED)
-        links_give_up(net, oldest);
+        links_close(net, oldest);
 }

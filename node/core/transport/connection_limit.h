@@ -1,10 +1,9 @@
-// connection_limit.h - how many connections others may hold to this node, so that none keeps the rest out.
+// connection_limit.h - limits inbound connections, so that no client can lock out the others.
 //
-// To open one costs the caller nothing. Too many that have not proved who they are, from one source (an IPv4
-// address, an IPv6 /64) or in all, and one of them is given up: first of those from where no member is, and
-// of these the oldest, for who means it is done within a moment. Whoever is proved may have a few; of too
-// many in all the one goes that was used longest ago. What we open ourselves does not count here and has room
-// of its own (LIMIT_ACCEPTED_STREAM_COUNT_MAX).
+// Unauthenticated connections are limited per source (an IPv4 address or IPv6 /64) and in total. Above a
+// limit one is closed, preferring addresses where no fleet node is known and then the oldest, since a real
+// handshake is quick. Authenticated connections are limited per node and in total; the least recently used is
+// closed. Outbound connections are not counted and have their own reserve (LIMIT_ACCEPTED_STREAM_COUNT_MAX).
 #ifndef NODE_CORE_TRANSPORT_CONNECTION_LIMIT_H
 #define NODE_CORE_TRANSPORT_CONNECTION_LIMIT_H
 
@@ -18,9 +17,9 @@ enum {
     CONNECTION_LIMIT_PROVED = 128,
 };
 
-// Somebody has connected: makes room where there is none. `link` has its `peer`.
+// Enforces the unauthenticated limits after accepting `link`, whose `peer` address must be set.
 void connection_limit_accepted(struct net *net, struct link *link);
-// It has proved which node it is.
+// Enforces the authenticated limits after `link` has completed its handshake.
 void connection_limit_proved(struct net *net, const struct link *link);
 
 #endif

@@ -10,21 +10,20 @@
 #include "node/core/transport/net.h"
 #include "node/core/transport/peers.h"
 
-// Nobody answers, and there is somebody who should, be it that only the records tell of it: who left or was
-// expelled need not.
+// Returns true if no peer answers although the directory lists some that have not left or been expelled.
 static bool is_alone(const struct net *net)
 {
     const struct peers *peers = &net->peers;
     bool has_others = false;
     for (size_t i = 0; i < peers->count && !has_others; i++)
         has_others = fleet_state_of(net->fleet, &peers->items[i]->datagram.id) != FLEET_LEFT;
-    bool knows_nobody = gossip_members(net->fleet->gossip)->count <= 1;
-    return has_others && (knows_nobody || gossip_is_alone(net->fleet->gossip));
+    bool has_no_members = gossip_members(net->fleet->gossip)->count <= 1;
+    return has_others && (has_no_members || gossip_is_alone(net->fleet->gossip));
 }
 
-// --- when ---
+// --- timing ---
 
-void discovery_call_soon(struct net *net)
+void discovery_reset(struct net *net)
 {
     struct discovery *discovery = &net->discovery;
     discovery->wait_ms = DISCOVERY_WAIT_MS_MIN;
@@ -37,15 +36,16 @@ void discovery_start(struct net *net)
 {
     beacon_key(&net->self->fleet, net->discovery.key);
     net->discovery.due_ms = UINT64_MAX;
-    discovery_call_soon(net);
-    // Hundreds that start together are slow to answer, and each beacon is answered by all who hear it.
+    discovery_reset(net);
+    // Wait longer while the fleet bootstraps: hundreds of starting nodes reply slowly, and all answer each
+    // beacon.
     net->discovery.due_ms += introducer_left_ms(net->fleet->gossip) / 2;
 }
 
 void discovery_lost(struct net *net)
 {
     if (is_alone(net))
-        discovery_call_soon(net);
+        discovery_reset(net);
 }
 
 uint64_t discovery_deadline_ms(const struct net *net)
@@ -55,7 +55,7 @@ uint64_t discovery_deadline_ms(const struct net *net)
 
 // --- beacons ---
 
-static void call(struct net *net, const struct address *address, bool is_lonely)
+static void send_beacon(struct net *net, const struct address *address, bool is_lonely)
 {
     struct datagram_nonce nonce;
     CLEANUP(buffer_deinit) struct buffer packet = {0};
@@ -66,12 +66,12 @@ static void call(struct net *net, const struct address *address, bool is_lonely)
     outbox_datagram(&net->self->outbox, address, buffer_view(&packet));
 }
 
-void discovery_call(struct net *net, const struct address *address)
+void discovery_beacon(struct net *net, const struct address *address)
 {
-    call(net, address, is_alone(net));
+    send_beacon(net, address, is_alone(net));
 }
 
-// The others listen on the ports they had; who has never talked to any tries its own.
+// Collects the ports that peers last used, or our own port if no peer is known. Returns their number.
 static size_t find_ports(const struct net *net, uint16_t ports[DISCOVERY_PORT_COUNT_MAX])
 {
     const struct members *members = gossip_members(net->fleet->gossip);
@@ -89,33 +89,34 @@ static size_t find_ports(const struct net *net, uint16_t ports[DISCOVERY_PORT_CO
     return count;
 }
 
-static void call_links(struct net *net, bool is_lonely)
+static void broadcast(struct net *net, bool is_lonely)
 {
     uint16_t ports[DISCOVERY_PORT_COUNT_MAX];
     size_t count = find_ports(net, ports);
     for (size_t i = 0; i < count; i++)
-        call(net, &(struct address){.port = ports[i]}, is_lonely); // everybody
+        send_beacon(net, &(struct address){.port = ports[i]}, is_lonely); // no IP address means broadcast
 }
 
-// One after another, of all members; who is there now may be another than who was.
-static void call_places(struct net *net)
+// Sends beacons to the peers' former addresses in round-robin order. A different fleet node may be there now.
+static void try_old_addresses(struct net *net)
 {
     const struct members *members = gossip_members(net->fleet->gossip);
-    for (size_t i = 0; i < DISCOVERY_PLACE_COUNT && i < members->count; i++) {
-        const struct members_node *node = members->nodes[net->discovery.place % members->count];
-        size_t turn = net->discovery.place++ / members->count;
+    for (size_t i = 0; i < DISCOVERY_ADDRESS_COUNT && i < members->count; i++) {
+        const struct members_node *node = members->nodes[net->discovery.next_address % members->count];
+        size_t turn = net->discovery.next_address++ / members->count;
         if (node->address_count && !members_is_self(members, node))
-            discovery_call(net, &node->addresses[turn % node->address_count]);
+            discovery_beacon(net, &node->addresses[turn % node->address_count]);
     }
 }
 
-void discovery_call_links(struct net *net)
+void discovery_broadcast(struct net *net)
 {
-    call_links(net, false);
+    broadcast(net, false);
 }
 
-// Dead, or known by its records alone: it may have come when it could reach some of the others only.
-static bool misses_some(const struct net *net)
+// Returns true if a peer is dead or has never been heard from. It may be able to reach only part of the
+// fleet.
+static bool has_missing_peer(const struct net *net)
 {
     const struct peers *peers = &net->peers;
     for (size_t i = 0; i < peers->count; i++) {
@@ -126,15 +127,16 @@ static bool misses_some(const struct net *net)
     return false;
 }
 
-// They may have moved, and look for us as we do for them.
-static bool has_lost_some_lately(const struct net *net)
+// Returns true if a peer was lost recently. It may have changed its address and be looking for us too.
+static bool has_recent_loss(const struct net *net)
 {
-    if (net->self->now_ms - net->self->booted_ms < DISCOVERY_LATELY_MS) // or who came since was never there
+    // Just started: nodes may have joined meanwhile
+    if (net->self->now_ms - net->self->booted_ms < DISCOVERY_RECENT_MS)
         return true;
     const struct members *members = gossip_members(net->fleet->gossip);
     for (size_t i = 0; i < members->count && members->in_state[MEMBERS_DEAD]; i++)
         if (members->nodes[i]->state == MEMBERS_DEAD &&
-            net->self->now_ms - members->nodes[i]->state_ms < DISCOVERY_LATELY_MS)
+            net->self->now_ms - members->nodes[i]->state_ms < DISCOVERY_RECENT_MS)
             return true;
     return false;
 }
@@ -148,23 +150,23 @@ void discovery_tick(struct net *net)
     bool is_lonely = is_alone(net);
     discovery->alone_ms = !is_lonely ? 0 : discovery->alone_ms ? discovery->alone_ms : net->self->now_ms;
     size_t live_count = members_live_count(members);
-    if (is_lonely || live_count <= 1) { // who misses nobody may have an old disk, or a copy (inbox/twin.h)
-        call_links(net, is_lonely);
+    if (is_lonely || live_count <= 1) { // even a lone node may be an old backup or a clone (inbox/twin.h)
+        broadcast(net, is_lonely);
         if (is_lonely)
-            call_places(net);
+            try_old_addresses(net);
         discovery->due_ms = net->self->now_ms + discovery->wait_ms;
         discovery->wait_ms = MIN_OF(2 * discovery->wait_ms, (uint64_t)DISCOVERY_WAIT_MS_MAX);
         return;
     }
-    bool is_whole = !misses_some(net);
-    if (!is_whole && !random_below(&net->self->random, live_count))
-        call_links(net, false);
-    discovery->due_ms = net->self->now_ms + (!is_whole && has_lost_some_lately(net) ? DISCOVERY_LATE_WAIT_MS
-                                                                                    : DISCOVERY_WAIT_MS_MAX);
+    bool is_complete = !has_missing_peer(net);
+    if (!is_complete && !random_below(&net->self->random, live_count))
+        broadcast(net, false);
+    discovery->due_ms = net->self->now_ms + (!is_complete && has_recent_loss(net) ? DISCOVERY_LATE_WAIT_MS
+                                                                                  : DISCOVERY_WAIT_MS_MAX);
 }
 
-bool discovery_needs_person(const struct net *net)
+bool discovery_has_failed(const struct net *net)
 {
     uint64_t alone_ms = net->discovery.alone_ms;
-    return alone_ms && net->self->now_ms - alone_ms >= DISCOVERY_COMPLAIN_MS && is_alone(net);
+    return alone_ms && net->self->now_ms - alone_ms >= DISCOVERY_WARN_MS && is_alone(net);
 }

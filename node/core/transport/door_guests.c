@@ -11,7 +11,7 @@
 
 void door_guests_deinit(struct door *door)
 {
-    free(door->guests);
+    free(door->sessions);
     *door = (struct door){0};
 }
 
@@ -25,8 +25,8 @@ door_guests_next_record(const struct net *net, const struct directory_record *la
     return last;
 }
 
-// One that lets nobody in takes those for the same token back.
-const struct directory_record *door_guests_find_withdrawal(const struct net *net, const struct invite *invite)
+// An invite with zero uses revokes all invites with the same token.
+const struct directory_record *door_guests_find_revocation(const struct net *net, const struct invite *invite)
 {
     const struct directory_record *record = NULL;
     while ((record = door_guests_next_record(net, record, ENVELOPE_INVITE)))
@@ -36,16 +36,16 @@ const struct directory_record *door_guests_find_withdrawal(const struct net *net
     return record;
 }
 
-void door_guests_add(struct net *net, const struct door_guest *guest)
+void door_guests_add(struct net *net, const struct join_session *session)
 {
-    struct door *door = &net->door;
-    *APPEND(door->guests, door->count, door->capacity) = *guest;
+    struct door *door = &net->joins;
+    *APPEND(door->sessions, door->count, door->capacity) = *session;
 }
 
-struct door_uses door_guests_count_uses(const struct net *net, const struct record_id *invite,
-                                        const struct public_key *key)
+struct invite_uses door_guests_count_uses(const struct net *net, const struct record_id *invite,
+                                          const struct public_key *key)
 {
-    struct door_uses uses = {0};
+    struct invite_uses uses = {0};
     for (const struct directory_record *record = NULL;
          (record = door_guests_next_record(net, record, ENVELOPE_ADMISSION));) {
         const struct admission *admission = &record->body.admission;
@@ -64,25 +64,25 @@ struct door_uses door_guests_count_uses(const struct net *net, const struct reco
 const struct directory_record *door_guests_next_open(const struct net *net,
                                                      const struct directory_record *last)
 {
-    static const struct public_key nobody;
+    static const struct public_key no_key;
     while ((last = door_guests_next_record(net, last, ENVELOPE_INVITE))) {
         const struct invite *invite = &last->body.invite;
         if (last->is_live && invite->expires_ms > net->self->wall_ms &&
-            !door_guests_find_withdrawal(net, invite) &&
-            door_guests_count_uses(net, &last->id, &nobody).next < invite->uses)
+            !door_guests_find_revocation(net, invite) &&
+            door_guests_count_uses(net, &last->id, &no_key).next < invite->uses)
             break;
     }
     return last;
 }
 
-struct door_guest *door_guests_find(struct net *net, uint64_t link)
+struct join_session *door_guests_find(struct net *net, uint64_t link)
 {
-    return FIND_BY(net->door.guests, net->door.count, link, &link);
+    return FIND_BY(net->joins.sessions, net->joins.count, link, &link);
 }
 
-void door_guests_gone(struct net *net, uint64_t link)
+void door_guests_remove(struct net *net, uint64_t link)
 {
-    struct door_guest *guest = door_guests_find(net, link);
-    if (guest)
-        *guest = net->door.guests[--net->door.count];
+    struct join_session *session = door_guests_find(net, link);
+    if (session)
+        *session = net->joins.sessions[--net->joins.count];
 }

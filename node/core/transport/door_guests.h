@@ -1,7 +1,7 @@
-// door_guests.h - who stands at the door with a token (intake/door.h), and the invites that are open.
+// door_guests.h - join sessions in progress (intake/door.h), and queries about open invites.
 //
-// How often an invite was used is counted from the admissions in the directory, so every node finds the same
-// number and nothing has to be kept for it.
+// An invite's use count is derived from the admissions in the directory, so every node computes the same
+// number without extra state.
 #ifndef NODE_CORE_TRANSPORT_DOOR_GUESTS_H
 #define NODE_CORE_TRANSPORT_DOOR_GUESTS_H
 
@@ -11,41 +11,41 @@
 struct invite;
 struct net;
 
-struct door_guest { // admitted: waiting for the disk, then for its keys record
+struct join_session { // an admitted node, waiting for our disk write and then for its keys record
     uint64_t link;
     uint64_t ticket;
     struct record_id admission;
     struct node_id node;
-    bool is_told; // everything, and that it is admitted
+    bool is_sent; // the node was sent the fleet's records and its admission
 };
 
 struct door {
-    struct door_guest *guests; // owned
+    struct join_session *sessions; // owned
     size_t count, capacity;
 };
 
-struct door_uses {                       // of an invite
+struct invite_uses {                     // how far an invite has been used
     uint32_t next;                       // the next free use number
-    const struct directory_record *own;  // the admission of this very key; NULL: none
-    const struct directory_record *last; // the admission that took the last use; NULL: none
+    const struct directory_record *own;  // an existing admission of the given key, or NULL
+    const struct directory_record *last; // the admission with the highest use number, or NULL
 };
 
 void door_guests_deinit(struct door *door);
-void door_guests_add(struct net *net, const struct door_guest *guest);
-struct door_guest *door_guests_find(struct net *net, uint64_t link); // NULL: nobody stands there
-void door_guests_gone(struct net *net, uint64_t link);               // nobody stands there any more
+void door_guests_add(struct net *net, const struct join_session *session);
+struct join_session *door_guests_find(struct net *net, uint64_t link); // NULL if the link has no session
+void door_guests_remove(struct net *net, uint64_t link);               // removes the link's session
 
-// Records of the directory of one kind, in the order of their ids; NULL first, NULL: no more.
+// Iterates over the directory records of one kind in id order. Pass NULL to start; returns NULL at the end.
 const struct directory_record *
 door_guests_next_record(const struct net *net, const struct directory_record *last, enum envelope_kind kind);
-// Invites, of any node, that have a use left, have not expired and were not taken back; the same way.
+// Iterates likewise over all nodes' invites that have uses left and are neither expired nor revoked.
 const struct directory_record *door_guests_next_open(const struct net *net,
                                                      const struct directory_record *last);
-// The record that takes back whatever was invited with the same token; NULL: none does.
-const struct directory_record *door_guests_find_withdrawal(const struct net *net,
+// Returns the record that revokes the invite's token, or NULL if there is none.
+const struct directory_record *door_guests_find_revocation(const struct net *net,
                                                            const struct invite *invite);
-// `key` is that of the node that wants to come in.
-struct door_uses door_guests_count_uses(const struct net *net, const struct record_id *invite,
-                                        const struct public_key *key);
+// Counts the uses of an invite. `key` is the public key of the joining node.
+struct invite_uses door_guests_count_uses(const struct net *net, const struct record_id *invite,
+                                          const struct public_key *key);
 
 #endif

@@ -24,9 +24,9 @@ static void link_free(struct link *link)
 
 void links_sweep(struct links *links)
 {
-    while (links->over) {
-        struct link *link = links->over;
-        links->over = link->next_over;
+    while (links->closed) {
+        struct link *link = links->closed;
+        links->closed = link->next_closed;
         link_free(link);
     }
 }
@@ -53,7 +53,7 @@ bool links_is_detour(const struct link *link)
     return !node_id_is_zero(&link->via);
 }
 
-// The best link to a node: an open one before one that is being opened, then the one that was heard last.
+// Returns the best link to a node: open links first, then the one that most recently received data.
 static struct link *find_best(const struct net *net, const struct node_id *node, bool is_direct)
 {
     struct link *best = NULL;
@@ -62,7 +62,7 @@ static struct link *find_best(const struct net *net, const struct node_id *node,
         if (!node_id_equal(&link->node, node) || (is_direct && links_is_detour(link)))
             continue;
         bool is_better =
-            !best || (link->is_open != best->is_open ? link->is_open : link->heard_ms > best->heard_ms);
+            !best || (link->is_open != best->is_open ? link->is_open : link->received_ms > best->received_ms);
         if (is_better)
             best = link;
     }
@@ -84,12 +84,12 @@ void links_forget(struct net *net, struct link *link)
         break;
     }
     if (link->is_joining)
-        door_guests_gone(net, link->id);
-    link->next_over = links->over;
-    links->over = link;
+        door_guests_remove(net, link->id);
+    link->next_closed = links->closed;
+    links->closed = link;
 }
 
-void links_give_up(struct net *net, struct link *link)
+void links_close(struct net *net, struct link *link)
 {
     if (!links_is_detour(link))
         outbox_stream(&net->self->outbox, EFFECT_STREAM_CLOSE, link->id, NULL, (struct bytes){0});
@@ -111,7 +111,7 @@ struct link *links_add(struct net *net, uint64_t id, bool initiator)
     return link;
 }
 
-// Its stream travels in messages to the one between, in pieces that fit.
+// Sends a detour's stream data to its relay, split into messages of the maximum size.
 static void write_detour(struct net *net, struct link *link, struct bytes output)
 {
     struct message_detour detour = {
@@ -130,8 +130,8 @@ void links_write(struct net *net, struct link *link)
     if (!output->size || !link->is_connected)
         return;
     link->used_ms = net->self->now_ms;
-    if (!link->unheard_ms)
-        link->unheard_ms = net->self->now_ms;
+    if (!link->unanswered_ms)
+        link->unanswered_ms = net->self->now_ms;
     link->unread_size += output->size;
     if (links_is_detour(link))
         write_detour(net, link, buffer_view(output));
@@ -153,7 +153,7 @@ size_t links_unread_size(const struct net *net, const struct node_id *node)
     return carrier ? carrier->unread_size : 0;
 }
 
-bool links_is_flooded(const struct net *net, const struct node_id *node)
+bool links_is_congested(const struct net *net, const struct node_id *node)
 {
     const struct link *link = links_find_node(net, node);
     return link && link->waiting.size + links_unread_size(net, node) >= LINKS_FLOOD_BYTES;
@@ -191,7 +191,7 @@ static struct link *open_link(struct net *net, const struct node_id *node)
     return open_at(net, node, &address);
 }
 
-void links_call(struct net *net, const struct node_id *node, const struct address *address)
+void links_connect(struct net *net, const struct node_id *node, const struct address *address)
 {
     if (!links_is_open(net, node) && !fleet_is_out(net->fleet) && directory_find(&net->self->directory, node))
         (void)open_at(net, node, address);
@@ -204,7 +204,7 @@ void links_enqueue(struct buffer *queue, uint8_t type, struct bytes body)
     buffer_add(queue, body.data, body.size);
 }
 
-// Over this link, or a new one where there is none.
+// Sends a message on `link`, or on a new link if `link` is NULL.
 static bool send(struct net *net, struct link *link, const struct node_id *node, enum message_type type,
                  struct bytes body)
 {
@@ -222,7 +222,7 @@ static bool send(struct net *net, struct link *link, const struct node_id *node,
     links_enqueue(&link->waiting, (uint8_t)type, body);
     if (link->waiting.size <= LINKS_WAITING_BYTES_MAX)
         return true;
-    links_give_up(net, link);
+    links_close(net, link);
     return false;
 }
 
@@ -247,15 +247,15 @@ void links_tick(struct net *net)
     for (size_t i = net->links.count; i-- > 0;) {
         struct link *link = net->links.items[i];
         bool is_half_open = !link->is_open && net->self->now_ms - link->opened_ms > LIMIT_HANDSHAKE_MS;
-        // No kernel says that the other end of a detour is gone.
-        bool is_cut_off = links_is_detour(link) && link->unheard_ms &&
-                          net->self->now_ms - link->unheard_ms > LINKS_DETOUR_SILENT_MS;
+        // A detour has no TCP connection that would report a dead peer, so it needs a timeout.
+        bool is_cut_off = links_is_detour(link) && link->unanswered_ms &&
+                          net->self->now_ms - link->unanswered_ms > LINKS_DETOUR_SILENT_MS;
         if (is_half_open || is_cut_off || net->self->now_ms - link->used_ms > LINKS_IDLE_MS)
-            links_give_up(net, link);
+            links_close(net, link);
     }
 }
 
-// --- by way of a third ---
+// --- detours (relayed links) ---
 
 struct link *links_detour(struct net *net, const struct link *shape)
 {
@@ -278,19 +278,19 @@ size_t links_count_detours(const struct net *net)
     return count;
 }
 
-// Is a detour there already, or being tried?
-static bool is_under_way(const struct net *net, const struct node_id *node)
+// Returns true if a detour to the node was recently opened or received data.
+static bool has_live_detour(const struct net *net, const struct node_id *node)
 {
     for (size_t i = 0; i < net->links.count; i++) {
         const struct link *link = net->links.items[i];
         if (links_is_detour(link) && node_id_equal(&link->far, node) &&
-            net->self->now_ms - MAX_OF(link->opened_ms, link->heard_ms) < LINKS_DETOUR_PATIENCE_MS)
+            net->self->now_ms - MAX_OF(link->opened_ms, link->received_ms) < LINKS_DETOUR_RETRY_MS)
             return true;
     }
     return false;
 }
 
-// Any other member that counts here.
+// Picks a random counted node as the relay. Returns false if there is none.
 static bool choose_via(struct net *net, const struct node_id *node, struct node_id *ret_via)
 {
     size_t count = 0;
@@ -309,7 +309,7 @@ static bool choose_via(struct net *net, const struct node_id *node, struct node_
 void links_try_detour(struct net *net, const struct node_id *node)
 {
     struct node_id via;
-    if (is_under_way(net, node) || links_count_detours(net) >= LINKS_DETOUR_COUNT_MAX ||
+    if (has_live_detour(net, node) || links_count_detours(net) >= LINKS_DETOUR_COUNT_MAX ||
         !choose_via(net, node, &via))
         return;
     links_detour(net, &(struct link){.node = *node, .far = *node, .via = via});

@@ -1,25 +1,22 @@
-// links.h - encrypted connections to other nodes, opened when there is something to say.
+// links.h - links: encrypted connections to other nodes, opened on demand.
 //
-// One link per node is enough; of several the one that was heard last is used. A message to a node
-// without a link waits in the new one until the handshake is over. What waits or was sent when a link
-// breaks is lost: whoever needs an answer asks again, or is told (inbox/links_lost.h). A link that says
-// nothing for a while is closed. Who is at the other end is proved by the datagram key that the keys
-// record of that very node names; a caller says and signs which node it is, and sends its records along
-// (proto/caller.h). What comes in over links is handled by inbox/inbox.h.
+// A message to a node without a link opens one and is queued until the handshake completes. Messages on a
+// link that breaks are lost; senders retry or are notified (inbox/links_lost.h). Idle links are closed. A
+// peer is authenticated by the datagram key in its keys record; the caller signs its identity and sends its
+// records along (proto/caller.h). Incoming messages are handled by inbox/inbox.h.
 //
-// A detour is a link to a node that cannot be reached but by way of a third, which relays it:
+// A detour is a link relayed by a third node, for a peer that cannot be reached directly:
 //
-//   A ---- direct link ----> C ---- direct link ----> B       the wire between A and B is missing
-//   A ======= DETOUR {to B, from A, channel, bytes} ====> B   a link of its own, with a handshake of its own
+//   A ---- direct link ----> C ---- direct link ----> B       no route between A and B
+//   A ======= DETOUR {to B, from A, channel, bytes} ====> B   a separate link with its own handshake
 //
-// The bytes of a link (proto/stream.h) travel inside messages to a member that both hear, so who is at the
-// other end is proved as on any link, and the one between reads, changes and invents nothing. It passes on
-// what the author itself hands over, one step far, to members it counts. Whatever is lost on the way breaks
-// the link, as a closed connection would.
+// The link's byte stream (proto/stream.h) is tunneled in messages through the relay. It is encrypted and
+// authenticated end to end, so the relay cannot read or forge anything. A relay forwards for one hop only,
+// from the original sender to a counted node. Any loss breaks the link, like a closed connection.
 //
-// A detour is tried where an answer is overdue that everybody waits for (ownership/takeover.h), each time by
-// way of another member. Of several links to a node the one that was heard last is used, so the wire is taken
-// again when it is back.
+// A detour is tried, through a random relay, when a reply that blocks progress is overdue
+// (ownership/takeover.h). Of several links to a node, the one that last received data is used, so the direct
+// route takes over again when it recovers.
 #ifndef NODE_CORE_TRANSPORT_LINKS_H
 #define NODE_CORE_TRANSPORT_LINKS_H
 
@@ -33,94 +30,93 @@ struct net;
 
 enum {
     LINKS_IDLE_MS = 60 * 1000,
-    LINKS_WAITING_BYTES_MAX = 4 * 1024 * 1024, // beyond it the link is given up
+    LINKS_WAITING_BYTES_MAX = 4 * 1024 * 1024, // a link that queues more than this is closed
     LINKS_FLOOD_BYTES = 512 * 1024,
-    LINKS_DETOUR_TRIES = 3,          // questions in vain before one goes another way
-    LINKS_DETOUR_PATIENCE_MS = 3000, // one that was not heard for so long is not the way either
-    LINKS_DETOUR_SILENT_MS = 10000,  // said into one without a word in return: it is given up
-    LINKS_DETOUR_COUNT_MAX = 64,     // our own and accepted
+    LINKS_DETOUR_TRIES = 3,         // unanswered requests before a detour is tried
+    LINKS_DETOUR_RETRY_MS = 3000,   // another detour may be tried after this much silence
+    LINKS_DETOUR_SILENT_MS = 10000, // a detour is closed if sent data gets no reply for this long
+    LINKS_DETOUR_COUNT_MAX = 64,    // outbound and inbound detours together
 };
 
 struct link {
-    uint64_t id; // of the stream, as effects and events name it
+    uint64_t id; // stream id used in effects and events
     struct stream stream;
-    struct node_id node; // zero while an accepted one has not proved who it is
-    struct address peer; // of an accepted one
-    bool is_connected;   // the transport is
-    bool is_open;        // the handshake is over
+    struct node_id node; // zero until an inbound link is authenticated
+    struct address peer; // remote address of an inbound link
+    bool is_connected;   // the underlying transport is connected
+    bool is_open;        // the handshake has completed
     bool is_accepted;
-    bool is_from_member;     // of an accepted one: a member is at that address
-    bool is_joining;         // somebody with a token, see intake/door.h
-    bool is_closing;         // all is said: close when it is written
-    bool is_heard;           // what it brought is being handled: nothing may enter its stream now
-    struct record_id invite; // of a joining one
+    bool is_from_member;     // inbound from an address of a known node
+    bool is_joining;         // the peer is joining with an invite token (intake/door.h)
+    bool is_closing;         // close once all output is written
+    bool is_reading;         // input is being handled; no more may be fed into the stream now
+    struct record_id invite; // the invite that a joining peer uses
     uint64_t opened_ms, used_ms;
-    uint64_t heard_ms;       // 0: never
-    uint64_t unheard_ms;     // what was said first since then; 0: nothing
-    struct node_id via, far; // of a detour: over whom, and to whom; else zero
-    uint64_t channel;        // of a detour
-    size_t unread_size;      // written since all of it had gone out, as far as we were told
-    struct buffer requests;  // {type u8, size u32, body}*: see inbox/inbox.h
-    struct buffer waiting;   // {type u8, size u32, body}*: until open
-    unsigned topics;         // a bit for each that sync.c has asked about
-    uint64_t asked_ms;       // when it last did about members
-    size_t take_count;       // jobs that ownership/takeover.c has asked about and not heard of
-    uint64_t taken_ms;       // when it last heard of one, or began to ask
-    struct link *next_over;
+    uint64_t received_ms;    // time of the last received data, or 0 if none
+    uint64_t unanswered_ms;  // time of the first send since data was last received, or 0 if none
+    struct node_id via, far; // relay and destination of a detour, otherwise zero
+    uint64_t channel;        // identifies a detour in relayed messages
+    size_t unread_size;      // bytes written since the link last drained
+    struct buffer requests;  // deferred requests as {type u8, size u32, body}* (inbox/inbox.h)
+    struct buffer waiting;   // messages queued until the link opens, in the same format
+    unsigned topics;         // bit mask of the topics that sync.c has requested
+    uint64_t queried_ms;     // time of the last request for the member list
+    size_t takeover_count;   // unanswered takeover requests (ownership/takeover.c)
+    uint64_t takeover_ms;    // time of the last takeover reply, or of the first request
+    struct link *next_closed;
 };
 
 struct links {
     struct link **items; // owned
     size_t count, capacity;
-    struct link *over; // owned; a list of those given up in this step
-    uint64_t next_id;  // of those we open: odd
+    struct link *closed; // owned; list of the links closed in this step
+    uint64_t next_id;    // last id assigned to an outbound link; these ids are odd
 };
 
 void links_deinit(struct links *links);
-// Between two steps. A link that was given up lives until then: who handles a message of it reads on in its
-// memory.
+// Frees the closed links. Call between steps, because a message handler may still read a closed link's
+// buffers.
 void links_sweep(struct links *links);
-void links_tick(struct net *net); // each second: gives up those that are idle, or came to nothing
+void links_tick(struct net *net); // closes idle and stuck links; call once per second
 
-// --- to a node ---
+// --- sending to a node ---
 
-// Opens a link where there is none. False when the node's address or key is not known here, or too much
-// waits: nothing was sent.
+// Sends a message, opening a link if needed. Returns false, without sending, if the node's address or key is
+// unknown or too much data is queued.
 bool links_send(struct net *net, const struct node_id *node, enum message_type type, struct bytes body);
-// The same over a connection of its own, never by way of a third.
+// Like links_send(), but never uses a detour.
 bool links_send_direct(struct net *net, const struct node_id *node, enum message_type type,
                        struct bytes body);
-// Unless a link to the node is open: opens one to this address, where it may be now.
-void links_call(struct net *net, const struct node_id *node, const struct address *address);
-bool links_is_open(const struct net *net, const struct node_id *node); // the handshake of one is over
-// Of several the one that is used; it may still be opening. NULL: there is none.
+// Opens a link to the node at `address`, unless a link to it is already open.
+void links_connect(struct net *net, const struct node_id *node, const struct address *address);
+bool links_is_open(const struct net *net, const struct node_id *node); // true if a handshake has completed
+// Returns the link that is used for the node, which may still be connecting, or NULL if there is none.
 struct link *links_find_node(const struct net *net, const struct node_id *node);
-size_t links_unread_size(const struct net *net, const struct node_id *node); // of what was said to it
-// LINKS_FLOOD_BYTES have not gone out to it. What can wait does, until its link opens or is drained: a few
-// megabytes would break it.
-bool links_is_flooded(const struct net *net, const struct node_id *node);
+size_t links_unread_size(const struct net *net, const struct node_id *node); // bytes not yet drained
+// Returns true if at least LINKS_FLOOD_BYTES are waiting to go to the node. Callers should then defer what
+// they can, because a backlog of a few megabytes breaks the link.
+bool links_is_congested(const struct net *net, const struct node_id *node);
 
 // --- one link ---
 
-struct link *links_find(const struct net *net, uint64_t id); // NULL: closed meanwhile
-// A link for the stream of this number. `initiator`: this node opened it.
+struct link *links_find(const struct net *net, uint64_t id); // NULL if the link was closed
+// Creates a link for stream `id`. `initiator` is true if this node opened the stream.
 struct link *links_add(struct net *net, uint64_t id, bool initiator);
-void links_write(struct net *net, struct link *link);   // what its stream wants to say
-void links_give_up(struct net *net, struct link *link); // closes it; safe while it is heard
-void links_forget(struct net *net, struct link *link);  // the same of one whose stream is closed already
-void links_drained(struct net *net, uint64_t id);       // all that was written has gone out
-// So much was written that the peer has to read first. Over a detour that counts on the link it goes by.
+void links_write(struct net *net, struct link *link);  // sends the stream's pending output
+void links_close(struct net *net, struct link *link);  // closes the link; safe inside its handler
+void links_forget(struct net *net, struct link *link); // removes a link whose stream is closed
+void links_drained(struct net *net, uint64_t id);      // call when all written data has been sent
+// Returns true if writing should pause until the peer has read. For a detour, checks the link to the relay.
 bool links_is_full(const struct net *net, const struct link *link);
 void links_enqueue(struct buffer *queue, uint8_t type, struct bytes body); // to `requests` or `waiting`
 
-// --- by way of a third ---
+// --- detours (relayed links) ---
 
 bool links_is_detour(const struct link *link);
-size_t links_count_detours(const struct net *net); // our own and accepted
-// Opens one to the node by way of some other member, unless one is being tried or there are too many.
+size_t links_count_detours(const struct net *net); // outbound and inbound
+// Opens a detour to the node through a random relay, unless one is in progress or there are too many.
 void links_try_detour(struct net *net, const struct node_id *node);
-// A link by way of a third, in the shape of this one: `node` where we call, `far`, `via`, `channel` where it
-// was accepted, `is_accepted`.
+// Creates a detour link from the fields `node`, `far`, `via`, `channel` and `is_accepted` of `shape`.
 struct link *links_detour(struct net *net, const struct link *shape);
 
 #endif

@@ -1,6 +1,7 @@
-// net.h - everything this node has open towards others: datagrams, links, what is being fetched or sought.
+// net.h - this node's transport state: datagram sessions, links, table sync, discovery and join sessions.
 //
-// Here is how things are said. What comes in is taken up by inbox/, which sees all rooms.
+// The transport modules only send. Incoming data is dispatched by inbox/, which may call into all other
+// modules.
 #ifndef NODE_CORE_TRANSPORT_NET_H
 #define NODE_CORE_TRANSPORT_NET_H
 
@@ -17,7 +18,7 @@ struct net {
     struct links links;
     struct sync sync;
     struct discovery discovery;
-    struct door door;
+    struct door joins;
 };
 
 #endif

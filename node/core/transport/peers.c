@@ -28,14 +28,14 @@ void peers_init(struct net *net, const uint8_t secret[32])
     peers->found_ms = UINT64_MAX;
 }
 
-// A machine that is woken twice from one image of its memory would draw the same sessions and nonces twice:
-// chance goes on from a seed with the time in it.
+// Reseeds the random generator with the current time. Otherwise a machine resumed twice from one memory
+// snapshot would reuse session ids and nonces.
 void peers_renew(struct net *net)
 {
     struct datagram_session session;
     uint8_t seed[32 + 8];
     random_fill(&net->self->random, seed, 32);
-    bytes_store((uint64_t)net->self->clock.shown_ms, seed + 32, 8);
+    bytes_store((uint64_t)net->self->clock.system_ms, seed + 32, 8);
     const struct hash drawn = hash_tagged("katydid/1 woken", bytes_of(seed, sizeof seed));
     random_init(&net->self->random, drawn.b);
     random_fill(&net->self->random, &session, sizeof session);
@@ -82,7 +82,7 @@ static void add_peer(struct net *net, const struct directory_node *node)
     *APPEND(peers->items, peers->count, peers->capacity) = peer;
 }
 
-bool peers_follow(struct net *net)
+bool peers_update(struct net *net)
 {
     struct peers *peers = &net->peers;
     if (peers->directory_generation == net->self->directory.generation)
@@ -110,18 +110,18 @@ void peers_send_packet(struct net *net, const struct address *to, const struct b
     }
 }
 
-// A peer that lacks our keys record cannot answer a question. Who we are is told over a stream: opening one
-// carries the proofs.
+// Opens a link to the peer, which delivers our identity records. Without them it cannot answer a session
+// request.
 static void introduce(struct net *net, struct peers_peer *peer, const struct address *to)
 {
     peer->introduced_ms = net->self->now_ms;
-    links_call(net, &peer->datagram.id, to);
-    sync_ask_authority(net, &peer->datagram.id);
+    links_connect(net, &peer->datagram.id, to);
+    sync_request_authority(net, &peer->datagram.id);
 }
 
-// When somebody has answered, only those need it that nobody hears, for their disk may be one of before we
-// came.
-static void remind(struct net *net, struct peers_peer *peer, const struct address *to)
+// Introduces this node to a silent peer, subject to rate limits. Once any peer knows us, only peers that are
+// not counted need this, because they may have been restored from a backup older than our admission.
+static void maybe_introduce(struct net *net, struct peers_peer *peer, const struct address *to)
 {
     struct peers *peers = &net->peers;
     bool is_early = peer->introduced_ms && net->self->now_ms - peer->introduced_ms < PEERS_INTRODUCE_MS;
@@ -133,7 +133,7 @@ static void remind(struct net *net, struct peers_peer *peer, const struct addres
     introduce(net, peer, to);
 }
 
-static void send_question(struct net *net, struct peers_peer *peer, const struct address *to)
+static void send_request(struct net *net, struct peers_peer *peer, const struct address *to)
 {
     struct datagram_question question;
     struct datagram_nonce nonce;
@@ -144,14 +144,14 @@ static void send_question(struct net *net, struct peers_peer *peer, const struct
     peers_send_packet(net, to, &packet);
 }
 
-static void ask(struct net *net, struct peers_peer *peer, const struct address *to)
+static void request_session(struct net *net, struct peers_peer *peer, const struct address *to)
 {
-    if (peer->asked_ms && net->self->now_ms - peer->asked_ms < PEERS_ASK_AGAIN_MS)
+    if (peer->requested_ms && net->self->now_ms - peer->requested_ms < PEERS_RETRY_MS)
         return;
-    if (peer->asked_ms)
-        remind(net, peer, to);
-    peer->asked_ms = net->self->now_ms;
-    send_question(net, peer, to);
+    if (peer->requested_ms)
+        maybe_introduce(net, peer, to);
+    peer->requested_ms = net->self->now_ms;
+    send_request(net, peer, to);
 }
 
 static void wait_for_session(struct peers_peer *peer, const struct address *to, struct bytes data)
@@ -180,16 +180,16 @@ void peers_send(struct net *net, const struct node_id *to, const struct address 
     struct peers_peer *peer = peers_find(&net->peers, to);
     if (!peer || fleet_is_out(net->fleet))
         return;
-    // A peer that is silent may have started anew and lost the session: ask while it is not heard.
+    // A silent peer may have restarted and lost the session, so keep requesting a new one.
     const struct members_node *member = gossip_find(net->fleet->gossip, to);
     if (member && (member->unanswered > 0 || member->state != MEMBERS_ALIVE))
-        ask(net, peer, address);
-    if (datagram_room(&peer->datagram) >= data.size) {
+        request_session(net, peer, address);
+    if (datagram_payload_max(&peer->datagram) >= data.size) {
         seal_and_send(net, peer, address, data);
         return;
     }
     wait_for_session(peer, address, data);
-    ask(net, peer, address);
+    request_session(net, peer, address);
 }
 
 void peers_send_elsewhere(struct net *net, const struct node_id *to, const struct address *address,
@@ -199,7 +199,7 @@ void peers_send_elsewhere(struct net *net, const struct node_id *to, const struc
     if (!peer || fleet_is_out(net->fleet))
         return;
     wait_for_session(peer, address, data);
-    ask(net, peer, address);
+    request_session(net, peer, address);
 }
 
 void peers_flush_waiting(struct net *net, struct peers_peer *peer, const struct address *to)
@@ -209,34 +209,35 @@ void peers_flush_waiting(struct net *net, struct peers_peer *peer, const struct 
         buffer_deinit(&peer->waiting[i]);
     }
     peer->waiting_count = 0;
-    peer->asked_ms = 0;
+    peer->requested_ms = 0;
 }
 
-// Who starts asks again until anybody has answered: those it asks may be just starting as well.
-static uint64_t again_ms(const struct net *net)
+// Returns when to repeat session requests. At startup they are repeated until one peer replies, since the
+// peers may be starting too.
+static uint64_t next_retry_ms(const struct net *net)
 {
     const struct peers *peers = &net->peers;
-    return peers->is_known || net->self->now_ms >= peers->first_ms ? UINT64_MAX : peers->again_ms;
+    return peers->is_known || net->self->now_ms >= peers->first_ms ? UINT64_MAX : peers->retry_ms;
 }
 
 uint64_t peers_deadline_ms(const struct net *net)
 {
-    return fleet_is_out(net->fleet) ? UINT64_MAX : MIN_OF(net->peers.found_ms, again_ms(net));
+    return fleet_is_out(net->fleet) ? UINT64_MAX : MIN_OF(net->peers.found_ms, next_retry_ms(net));
 }
 
-// It is there, and left a question without an answer: it may not know who we are. When it does, it can
-// answer.
+// Follows up with a discovered peer that has not replied: introduces this node once, then repeats the
+// request.
 static void follow_up(struct net *net)
 {
     struct peers *peers = &net->peers;
     struct peers_peer *peer = peers_find(peers, &peers->found);
     peers->found_ms = UINT64_MAX;
-    if (!peer || !peer->asked_ms || peers->found_count == PEERS_FOUND_COUNT_MAX)
+    if (!peer || !peer->requested_ms || peers->found_count == PEERS_FOUND_COUNT_MAX)
         return;
     if (peers->found_count++ == 0)
         introduce(net, peer, &peers->found_at);
-    send_question(net, peer, &peers->found_at);
-    peers->found_ms = net->self->now_ms + PEERS_ASK_AGAIN_MS;
+    send_request(net, peer, &peers->found_at);
+    peers->found_ms = net->self->now_ms + PEERS_RETRY_MS;
 }
 
 void peers_advance(struct net *net)
@@ -246,18 +247,18 @@ void peers_advance(struct net *net)
         return;
     if (net->self->now_ms >= peers->found_ms)
         follow_up(net);
-    if (net->self->now_ms < again_ms(net))
+    if (net->self->now_ms < next_retry_ms(net))
         return;
     uint64_t backoff_ms =
-        (net->self->now_ms + PEERS_FIRST_MS - peers->first_ms) / 2; // of the time since the start
-    peers->again_ms =
-        net->self->now_ms + MAX_OF(backoff_ms, PEERS_ASK_AGAIN_MS + PEERS_ASK_MEMBER_MS * peers->count);
+        (net->self->now_ms + PEERS_FIRST_MS - peers->first_ms) / 2; // half of the time since startup
+    peers->retry_ms =
+        net->self->now_ms + MAX_OF(backoff_ms, PEERS_RETRY_MS + PEERS_RETRY_PER_NODE_MS * peers->count);
     for (size_t i = 0; i < peers->count; i++)
         if (peers->items[i]->waiting_count)
-            ask(net, peers->items[i], &peers->items[i]->address);
+            request_session(net, peers->items[i], &peers->items[i]->address);
 }
 
-void peers_ask(struct net *net, const struct node_id *id, const struct address *address)
+void peers_request_session(struct net *net, const struct node_id *id, const struct address *address)
 {
     struct peers *peers = &net->peers;
     struct peers_peer *peer = fleet_is_out(net->fleet) ? NULL : peers_find(peers, id);
@@ -267,8 +268,8 @@ void peers_ask(struct net *net, const struct node_id *id, const struct address *
         peers->found = *id;
         peers->found_at = *address;
         peers->found_count = 0;
-        peers->found_ms = net->self->now_ms + PEERS_ASK_AGAIN_MS;
+        peers->found_ms = net->self->now_ms + PEERS_RETRY_MS;
     }
-    peer->asked_ms = net->self->now_ms;
-    send_question(net, peer, address);
+    peer->requested_ms = net->self->now_ms;
+    send_request(net, peer, address);
 }

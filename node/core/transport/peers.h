@@ -1,9 +1,9 @@
-// peers.h - sealed datagrams between this node and each other one.
+// peers.h - encrypted datagram sessions with the other nodes.
 //
-// A peer is a node of the directory whose datagram key is known and that is not revoked. What gossip has to
-// say to it goes out sealed under a session (proto/datagram.h); while there is none the peer is asked for
-// one and a few packets wait. What comes in is opened here and handed to gossip; a packet that cannot be
-// opened changes nothing. They come in through inbox/inbox.h.
+// A peer is a non-revoked node in the directory whose datagram key is known. Gossip packets are encrypted
+// under a session (proto/datagram.h). If there is none, a session is requested and a few packets are queued.
+// Incoming packets arrive through inbox/inbox.h and are decrypted and passed to gossip; invalid ones have no
+// effect.
 #ifndef NODE_CORE_TRANSPORT_PEERS_H
 #define NODE_CORE_TRANSPORT_PEERS_H
 
@@ -15,69 +15,68 @@
 struct net;
 
 enum {
-    PEERS_WAITING_COUNT_MAX = 8,   // packets for a peer whose session is being asked for
-    PEERS_ASK_AGAIN_MS = 250,      // between two questions to one peer
-    PEERS_ASK_MEMBER_MS = 2,       // at a start more for each member: all of them may be asking the same one
-    PEERS_FOUND_COUNT_MAX = 8,     // such questions to one that was found
-    PEERS_FIRST_MS = 10000,        // from the start on: so long the first answer is sought
-    PEERS_INTRODUCE_MS = 5000,     // between two streams to a peer that seems not to know our keys
-    PEERS_INTRODUCE_NEXT_MS = 250, // and between two such peers: one is enough, it tells the others
+    PEERS_WAITING_COUNT_MAX = 8,   // packets queued per peer while a session is being requested
+    PEERS_RETRY_MS = 250,          // minimum interval between session requests to one peer
+    PEERS_RETRY_PER_NODE_MS = 2,   // extra interval per node at startup, when all may contact the same peer
+    PEERS_FOUND_COUNT_MAX = 8,     // session requests sent to a newly discovered peer
+    PEERS_FIRST_MS = 10000,        // how long after startup requests are repeated until the first reply
+    PEERS_INTRODUCE_MS = 5000,     // interval between introductions to a peer that seems to lack our keys
+    PEERS_INTRODUCE_NEXT_MS = 250, // interval between introductions to different peers; one success is enough
 };
 
 struct peers_peer {
     struct datagram_peer datagram;
-    struct address address;                         // where the waiting packets go
+    struct address address;                         // destination of the queued packets
     struct buffer waiting[PEERS_WAITING_COUNT_MAX]; // owned
     size_t waiting_count;
-    uint64_t asked_ms;
+    uint64_t requested_ms;
     uint64_t introduced_ms;
-    // For inbox/fleet_follow.c, which looks at the peer whenever gossip believes something else of it.
-    bool was_counted;            // when it last looked
-    bool was_keeping;            // the same: its disk was not broken
-    uint64_t seen_generation;    // in which it was last counted
-    uint64_t seen_moves;         // how often it had moved when it last looked
-    uint64_t kept_generation;    // of the peer's own word that is on disk; 0: none
-    struct address kept_address; // the first one in it
-    bool kept_left;              // it says that the peer has left
+    // The peer's state as last processed by inbox/fleet_follow.c.
+    bool was_counted;              // the peer was counted
+    bool could_store;              // the peer's disk was working
+    uint64_t seen_generation;      // generation in which the peer was last counted
+    uint64_t seen_moves;           // the peer's number of address changes
+    uint64_t stored_generation;    // generation of the peer's membership record on our disk, or 0 if none
+    struct address stored_address; // first address in that record
+    bool stored_left;              // that record is a leave record
 };
 
 struct peers {
     struct datagram_local local;
     struct peers_peer **items; // owned
     size_t count, capacity;
-    uint64_t directory_generation; // of the directory they were made from
-    uint64_t introduce_ms;         // monotonic: to the next one not before
-    struct node_id found;          // not counted, but somebody is there with its name
+    uint64_t directory_generation; // directory generation that `items` was built from
+    uint64_t introduce_ms;         // earliest monotonic time of the next introduction
+    struct node_id found;          // a discovered peer that is not counted yet
     struct address found_at;
-    uint64_t found_ms;    // if it has not answered by then, it is told who we are; UINT64_MAX: nobody
-    unsigned found_count; // questions since
-    uint64_t first_ms;    // the first answer is sought until then
-    uint64_t again_ms;    // and all who were asked are asked again now
-    bool is_known;        // somebody has opened a datagram of ours since the start, so our keys are known
+    uint64_t found_ms;    // time at which to follow up with `found`, or UINT64_MAX if there is none
+    unsigned found_count; // session requests sent to `found` since its discovery
+    uint64_t first_ms;    // end of the startup period in which requests are repeated
+    uint64_t retry_ms;    // time of the next repetition
+    bool is_known;        // a peer has decrypted one of our datagrams since startup, so our keys are known
 };
 
-void peers_init(struct net *net, const uint8_t secret[32]); // the X25519 key of this node
-void peers_renew(struct net *net); // after a suspend: what was sealed for this node before opens no more
+void peers_init(struct net *net, const uint8_t secret[32]); // `secret` is this node's X25519 key
+void peers_renew(struct net *net); // starts a new session after a suspend, invalidating old packets
 void peers_deinit(struct peers *peers);
-struct peers_peer *peers_find(const struct peers *peers, const struct node_id *id); // NULL: no peer
-// Makes the peers those of the directory. False: nothing changed there.
-bool peers_follow(struct net *net);
-// Looks after questions without an answer.
+struct peers_peer *peers_find(const struct peers *peers, const struct node_id *id); // NULL if not a peer
+// Updates the peer list from the directory. Returns false if the directory has not changed.
+bool peers_update(struct net *net);
+// Repeats unanswered session requests.
 void peers_advance(struct net *net);
-uint64_t peers_deadline_ms(const struct net *net); // UINT64_MAX: never
+uint64_t peers_deadline_ms(const struct net *net); // UINT64_MAX if idle
 
-// `data` is a packet of gossip. It goes out sealed, or waits while the peer is asked for a session; of many
-// that wait the oldest is dropped. Nothing is sent to who is no peer.
+// Encrypts and sends a gossip packet, or queues it until there is a session, dropping the oldest if the queue
+// is full. Does nothing if `to` is not a peer.
 void peers_send(struct net *net, const struct node_id *to, const struct address *address, struct bytes data);
-// To another process with the key of this node: it has a session of its own.
+// Like peers_send(), but always requests a new session. Used to reach a clone of `to` at another address.
 void peers_send_elsewhere(struct net *net, const struct node_id *to, const struct address *address,
                           struct bytes data);
-// A question to this node, if it is a peer, there; its answer proves that it is the one, and becomes a
-// contact.
-void peers_ask(struct net *net, const struct node_id *id, const struct address *address);
-// There is a session: what waited for it goes there.
+// Sends a session request to the peer at `address`. A reply proves its identity and counts as contact.
+void peers_request_session(struct net *net, const struct node_id *id, const struct address *address);
+// Sends the packets that were queued for the peer, now that there is a session.
 void peers_flush_waiting(struct net *net, struct peers_peer *peer, const struct address *to);
-// A packet that is sealed already, or empty: then nothing is to be said.
+// Sends an already encrypted packet. Does nothing if it is empty.
 void peers_send_packet(struct net *net, const struct address *to, const struct buffer *packet);
 
 #endif

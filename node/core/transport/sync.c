@@ -24,10 +24,11 @@
 enum sync_topic { SYNC_TABLE = 1, SYNC_DIRECTORY, SYNC_MEMBERS, SYNC_EVENTS, SYNC_MEMBERS_TOO };
 
 enum {
-    SYNC_BATCH_BYTES = 8 * 1024, // of records in one message: its signatures are verified in one step
+    SYNC_BATCH_BYTES = 8 * 1024, // record bytes per message; all their signatures are verified in one step
     SYNC_MARKS_BYTES = 60 * 1024,
-    SYNC_NOT_HEARD = 0xffff,                // in MESSAGE_MEMBERS
-    SYNC_UNREAD_SIZE_MAX = 2 * 1024 * 1024, // beyond it the next repair goes on: more would break the stream
+    SYNC_NOT_HEARD = 0xffff, // age value in MESSAGE_MEMBERS for a node never heard from
+    // A larger backlog would break the stream; the rest waits for the next repair
+    SYNC_UNREAD_SIZE_MAX = 2 * 1024 * 1024,
     SYNC_WAITING_OF_SENDER = SYNC_WAITING_COUNT_MAX / 8,
 };
 
@@ -39,7 +40,7 @@ void sync_deinit(struct sync *sync)
     *sync = (struct sync){0};
 }
 
-// Gathers records and sends them in messages that fit.
+// Collects records and sends them in messages of bounded size.
 struct batch {
     struct net *net;
     const struct node_id *to;
@@ -86,7 +87,7 @@ static struct bytes find_record(struct net *net, const struct hash *id)
     return event ? buffer_view(&event->envelope) : (struct bytes){0};
 }
 
-// Those of them that are here.
+// Sends the records with these ids, skipping any that we do not have.
 static void send_records(struct net *net, const struct node_id *to, const struct record_id *ids, size_t count)
 {
     struct batch batch = {.net = net, .to = to};
@@ -105,32 +106,32 @@ static struct reconcile_view view_of(struct net *net, enum sync_topic topic)
     return topic == SYNC_TABLE ? table_live(&net->self->table) : directory_live(&net->self->directory);
 }
 
-void sync_fed(struct net *net, const struct node_id *from, bool is_news)
+void sync_on_bulk(struct net *net, const struct node_id *from, bool is_new)
 {
-    net->sync.feeder = *from;
-    net->sync.fed_ms = net->self->now_ms + SYNC_FED_MS;
-    if (is_news)
+    net->sync.bulk_sender = *from;
+    net->sync.bulk_until_ms = net->self->now_ms + SYNC_BULK_MS;
+    if (is_new)
         gossip_flood(net->fleet->gossip);
 }
 
-static bool is_fed(const struct net *net)
+static bool is_in_bulk(const struct net *net)
 {
-    return net->self->now_ms < net->sync.fed_ms;
+    return net->self->now_ms < net->sync.bulk_until_ms;
 }
 
-// A question that still waits, for its link or for the list that always answers it, would be answered twice.
-static bool is_asked(const struct net *net, const struct node_id *node, enum sync_topic topic)
+// Returns true if a request on this topic is still pending, in which case another would only duplicate the
+// reply.
+static bool is_pending(const struct net *net, const struct node_id *node, enum sync_topic topic)
 {
     const struct link *link = links_find_node(net, node);
     if (!link || !(link->topics & 1u << topic))
         return false;
-    return !link->is_open ||
-           (topic == SYNC_MEMBERS && net->self->now_ms < link->asked_ms + SYNC_ASK_AGAIN_MS);
+    return !link->is_open || (topic == SYNC_MEMBERS && net->self->now_ms < link->queried_ms + SYNC_RETRY_MS);
 }
 
-// Frees the body.
-static void send_question(struct net *net, const struct node_id *node, enum sync_topic topic,
-                          struct buffer *body)
+// Sends a request, marks its topic as pending on the link, and frees `body`.
+static void send_request(struct net *net, const struct node_id *node, enum sync_topic topic,
+                         struct buffer *body)
 {
     const bool is_members = topic == SYNC_MEMBERS || topic == SYNC_MEMBERS_TOO;
     send_repair(net, node, is_members ? MESSAGE_MEMBERS_WANT : MESSAGE_RECONCILE, body);
@@ -138,28 +139,29 @@ static void send_question(struct net *net, const struct node_id *node, enum sync
     if (link)
         link->topics |= 1u << topic;
     if (link && topic == SYNC_MEMBERS)
-        link->asked_ms = net->self->now_ms;
+        link->queried_ms = net->self->now_ms;
     buffer_deinit(body);
 }
 
-static void start(struct net *net, const struct node_id *node, enum sync_topic topic)
+static void start_reconcile(struct net *net, const struct node_id *node, enum sync_topic topic)
 {
     struct buffer body = {0};
-    if (is_asked(net, node, topic))
+    if (is_pending(net, node, topic))
         return;
     struct reconcile_view view = view_of(net, topic);
     buffer_add_u8(&body, (uint8_t)topic);
     reconcile_start(&view, random_u64(&net->self->random), &body);
-    send_question(net, node, topic, &body);
+    send_request(net, node, topic, &body);
 }
 
-// Who left is told of as well: nobody else could tell a newcomer. Of the dead each node judges for itself.
-static bool is_told(const struct members_node *member)
+// Returns true if the member's record is included in member lists. Nodes that left are, since a new node
+// cannot learn of them otherwise. Dead nodes are not, since each node detects failures itself.
+static bool is_shared(const struct members_node *member)
 {
     return member->record.size && (members_is_live(member) || member->state == MEMBERS_LEFT);
 }
 
-// Stands for a member's word: the beginning of its signature.
+// Returns a 64-bit fingerprint of the member's record: the start of its signature.
 static uint64_t mark_of(const struct members_node *member)
 {
     struct reader reader = reader_of(buffer_view(&member->record));
@@ -167,17 +169,18 @@ static uint64_t mark_of(const struct members_node *member)
     return reader_u64(&reader);
 }
 
-// Of one that is not heard others may know an ack; who tells of one that is accused is told of that.
+// Returns true if we need no update about this member. For a node that is unconfirmed or suspected we do,
+// because a peer may have heard from it.
 static bool is_settled(const struct members_node *member)
 {
-    return is_told(member) && (members_is_trusted(member) || member->state == MEMBERS_LEFT);
+    return is_shared(member) && (members_is_trusted(member) || member->state == MEMBERS_LEFT);
 }
 
-static void ask_members(struct net *net, const struct node_id *node, enum sync_topic topic)
+static void request_members(struct net *net, const struct node_id *node, enum sync_topic topic)
 {
     const struct members *members = gossip_members(net->fleet->gossip);
     struct buffer body = {0};
-    if (is_asked(net, node, topic))
+    if (is_pending(net, node, topic))
         return;
     buffer_add_u8(&body, topic == SYNC_MEMBERS_TOO);
     buffer_add_u16(&body, 0); // the count, stored below
@@ -185,7 +188,7 @@ static void ask_members(struct net *net, const struct node_id *node, enum sync_t
         if (is_settled(members->nodes[i]))
             buffer_add_u64(&body, mark_of(members->nodes[i]));
     bytes_store(body.size / sizeof(uint64_t), body.data + 1, 2);
-    send_question(net, node, topic, &body);
+    send_request(net, node, topic, &body);
 }
 
 static int compare_marks(const void *left, const void *right)
@@ -202,14 +205,14 @@ static void flush_members(struct net *net, const struct node_id *to, struct buff
     buffer_deinit(body);
 }
 
-// With each goes when it was heard last: then who asks need not ask all of them whether they are there.
-// Returns how many of the marks are settled here too.
+// Sends the member records whose fingerprints are not in `marks`, each with the time since that node last
+// replied, so the requester need not probe them all. Returns how many of `marks` are settled here too.
 static size_t send_members(struct net *net, const struct node_id *to, const uint64_t *marks, size_t count)
 {
     size_t shared_count = 0;
     const struct members *members = gossip_members(net->fleet->gossip);
     struct buffer body = {0};
-    size_t own = 0; // comes first: the word of a process that is not known vouches for nobody
+    size_t own = 0; // our own record goes first: the peer must know us before we can vouch for others
     while (!members_is_self(members, members->nodes[own]))
         own++;
     for (size_t i = 0; i < members->count; i++) {
@@ -217,7 +220,7 @@ static size_t send_members(struct net *net, const struct node_id *to, const uint
         const uint64_t mark = mark_of(member);
         bool is_marked = bsearch(&mark, marks, count, sizeof mark, compare_marks) != NULL;
         shared_count += is_marked && is_settled(member);
-        if (is_marked || !is_told(member))
+        if (is_marked || !is_shared(member))
             continue;
         if (body.size + member->record.size > SYNC_BATCH_BYTES)
             flush_members(net, to, &body);
@@ -230,7 +233,7 @@ static size_t send_members(struct net *net, const struct node_id *to, const uint
     return shared_count;
 }
 
-bool sync_members_wanted(struct net *net, const struct node_id *from, struct bytes body)
+bool sync_on_members_want(struct net *net, const struct node_id *from, struct bytes body)
 {
     struct reader reader = {.rest = body};
     const bool is_return_request = reader_u8(&reader) != 0;
@@ -242,7 +245,7 @@ bool sync_members_wanted(struct net *net, const struct node_id *from, struct byt
         marks[i] = reader_u64(&reader);
     qsort(marks, count, sizeof *marks, compare_marks);
     if (send_members(net, from, marks, count) < count && !is_return_request)
-        ask_members(net, from, SYNC_MEMBERS_TOO);
+        request_members(net, from, SYNC_MEMBERS_TOO);
     return true;
 }
 
@@ -262,7 +265,7 @@ bool sync_members(struct net *net, const struct node_id *from, struct bytes body
     return !reader.failed;
 }
 
-void sync_ask_authority(struct net *net, const struct node_id *node)
+void sync_request_authority(struct net *net, const struct node_id *node)
 {
     CLEANUP(buffer_deinit) struct buffer body = {0};
     buffer_add_u64(
@@ -274,30 +277,30 @@ void sync_repair(struct net *net, const struct node_id *node, enum gossip_what w
 {
     switch (what) {
     case GOSSIP_MEMBERS:
-        ask_members(net, node, SYNC_MEMBERS);
+        request_members(net, node, SYNC_MEMBERS);
         return;
     case GOSSIP_TABLE:
-        if (is_fed(net))
+        if (is_in_bulk(net))
             return;
-        start(net, node, SYNC_DIRECTORY);
-        start(net, node, SYNC_TABLE);
-        start(net, node, SYNC_EVENTS);
+        start_reconcile(net, node, SYNC_DIRECTORY);
+        start_reconcile(net, node, SYNC_TABLE);
+        start_reconcile(net, node, SYNC_EVENTS);
         return;
     case GOSSIP_AUTHORITY:
-        sync_ask_authority(net, node);
+        sync_request_authority(net, node);
         return;
     case GOSSIP_WHAT_COUNT:
         return;
     }
 }
 
-void sync_met_first(struct net *net, const struct node_id *node)
+void sync_on_first_peer(struct net *net, const struct node_id *node)
 {
-    start(net, node, SYNC_DIRECTORY);
-    ask_members(net, node, SYNC_MEMBERS);
+    start_reconcile(net, node, SYNC_DIRECTORY);
+    request_members(net, node, SYNC_MEMBERS);
 }
 
-bool sync_authority_asked(struct net *net, const struct node_id *from, struct bytes body)
+bool sync_on_authority(struct net *net, const struct node_id *from, struct bytes body)
 {
     struct reader reader = reader_of(body);
     uint64_t number = reader_u64(&reader);
@@ -314,20 +317,20 @@ bool sync_authority_asked(struct net *net, const struct node_id *from, struct by
 bool sync_reconcile(struct net *net, const struct node_id *from, struct bytes body)
 {
     CLEANUP(buffer_deinit) struct buffer answer = {0};
-    CLEANUP(record_queue_deinit) struct record_queue lacks = {0};
+    CLEANUP(record_queue_deinit) struct record_queue missing = {0};
     struct reader reader = reader_of(body);
     uint8_t topic = reader_u8(&reader);
     if (reader.failed || (topic != SYNC_TABLE && topic != SYNC_DIRECTORY && topic != SYNC_EVENTS))
         return false;
-    if (topic == SYNC_TABLE && is_fed(net) && !node_id_equal(from, &net->sync.feeder))
+    if (topic == SYNC_TABLE && is_in_bulk(net) && !node_id_equal(from, &net->sync.bulk_sender))
         return true;
     struct reconcile_view view = view_of(net, (enum sync_topic)topic);
     buffer_add_u8(&answer, topic);
-    int outcome = reconcile_answer(&view, reader.rest, &answer, &lacks);
+    int outcome = reconcile_answer(&view, reader.rest, &answer, &missing);
     if (outcome == 0)
         send_repair(net, from, MESSAGE_RECONCILE, &answer);
     if (outcome != RECONCILE_MALFORMED)
-        send_records(net, from, lacks.ids, lacks.count);
+        send_records(net, from, missing.ids, missing.count);
     return outcome != RECONCILE_MALFORMED;
 }
 
@@ -340,7 +343,7 @@ void sync_announced(struct net *net, const struct node_id *from, const struct ha
     links_send(net, from, MESSAGE_WANT, buffer_view(&body));
 }
 
-bool sync_wanted(struct net *net, const struct node_id *from, struct bytes body)
+bool sync_on_want(struct net *net, const struct node_id *from, struct bytes body)
 {
     const struct hash *ids;
     size_t count;
@@ -350,7 +353,7 @@ bool sync_wanted(struct net *net, const struct node_id *from, struct bytes body)
     return true;
 }
 
-bool sync_is_about_members(struct bytes envelope)
+bool sync_is_membership(struct bytes envelope)
 {
     return envelope.size && envelope.data[0] >= ENVELOPE_ALIVE && envelope.data[0] <= ENVELOPE_SUSPICION;
 }
@@ -363,20 +366,20 @@ static bool is_waiting(const struct sync *sync, struct bytes envelope)
     return false;
 }
 
-// Asks who sent it for what it rests on, once for the many that may come together. Admissions travel as
-// news like the words of members, and need not be asked for when those overtake them.
-static void ask_what_is_missing(struct net *net, struct sync_waiting *kept)
+// Asks the sender of a waiting record for its authority log and directory, at most once per second. Not done
+// for membership records, whose admissions arrive by gossip anyway.
+static void request_missing(struct net *net, struct sync_waiting *kept)
 {
     struct sync *sync = &net->sync;
-    if (node_id_is_zero(&kept->from) || sync_is_about_members(buffer_view(&kept->envelope)))
+    if (node_id_is_zero(&kept->from) || sync_is_membership(buffer_view(&kept->envelope)))
         return;
     for (size_t i = 0; i < sync->waiting_count; i++)
-        if (node_id_equal(&sync->waiting[i].from, &kept->from) && sync->waiting[i].asked_ms &&
-            net->self->now_ms - sync->waiting[i].asked_ms < SYNC_ASK_AGAIN_MS)
+        if (node_id_equal(&sync->waiting[i].from, &kept->from) && sync->waiting[i].requested_ms &&
+            net->self->now_ms - sync->waiting[i].requested_ms < SYNC_RETRY_MS)
             return;
-    kept->asked_ms = net->self->now_ms;
-    sync_ask_authority(net, &kept->from);
-    start(net, &kept->from, SYNC_DIRECTORY);
+    kept->requested_ms = net->self->now_ms;
+    sync_request_authority(net, &kept->from);
+    start_reconcile(net, &kept->from, SYNC_DIRECTORY);
 }
 
 void sync_drop_waiting(struct sync *sync, size_t at)
@@ -385,8 +388,8 @@ void sync_drop_waiting(struct sync *sync, size_t at)
     SORTED_REMOVE(sync->waiting, sync->waiting_count, at);
 }
 
-// The oldest; of a sender who has his share already, the oldest of his.
-static void make_room(struct sync *sync, const struct node_id *from)
+// Evicts the oldest waiting record, or the sender's own oldest if the sender has used up its share.
+static void evict_waiting(struct sync *sync, const struct node_id *from)
 {
     size_t count = 0, first = 0;
     for (size_t i = sync->waiting_count; i-- > 0;) {
@@ -411,11 +414,11 @@ static void keep_waiting(struct net *net, const struct node_id *from, struct byt
     if (sync->is_retrying || is_waiting(sync, envelope))
         return;
     if (sync->waiting_count == SYNC_WAITING_COUNT_MAX)
-        make_room(sync, from);
+        evict_waiting(sync, from);
     struct sync_waiting *kept = APPEND(sync->waiting, sync->waiting_count, sync->waiting_capacity);
     *kept = (struct sync_waiting){.from = *from, .is_listed = is_listed};
     buffer_add(&kept->envelope, envelope.data, envelope.size);
-    ask_what_is_missing(net, kept);
+    request_missing(net, kept);
 }
 
 void sync_wait(struct net *net, const struct node_id *from, struct bytes envelope)
@@ -429,6 +432,6 @@ void sync_member_record(struct net *net, struct bytes envelope, const struct nod
     struct gossip_record record = {.is_repair = true, .vouched_ms = vouched_ms};
     if (from)
         record.from = *from;
-    if (!fleet_take_record(net->fleet, envelope, &record) && from)
+    if (!fleet_add_record(net->fleet, envelope, &record) && from)
         keep_waiting(net, from, envelope, true);
 }

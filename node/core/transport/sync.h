@@ -1,9 +1,9 @@
-// sync.h - makes every node's table, directory, events and authority log the same (anti-entropy).
+// sync.h - anti-entropy for the job table, directory, custom events and authority log.
 //
-// Fetches news too large for a rumour, and repairs what rumours missed, after the pings have shown that two
-// nodes differ: by set reconciliation (crdt/reconcile.h), for little more than what differs. Records whose
-// signer is not known here wait until what they rest on has come. Who keeps the ledger of a job is brought up
-// to date by replication/anti_entropy.h.
+// Fetches records that are too large for a rumor. When pings show that two nodes differ, repairs what gossip
+// missed by set reconciliation (crdt/reconcile.h), which transfers little more than the difference. Records
+// with an unknown signer wait until the records that authorize the signer arrive. The ledger is synced
+// separately, by replication/anti_entropy.h.
 #ifndef NODE_CORE_TRANSPORT_SYNC_H
 #define NODE_CORE_TRANSPORT_SYNC_H
 
@@ -14,60 +14,62 @@
 struct net;
 
 enum {
-    SYNC_WAITING_COUNT_MAX = 512, // records of unknown signers that wait for authority or admissions
-    SYNC_ASK_AGAIN_MS = 1000,     // between two questions to one sender
-    SYNC_BULK_COUNT = 16,         // new records of the table in one message: more are on their way,
-    SYNC_FED_MS = 150,            // and for so long nobody else is to send the same
+    SYNC_WAITING_COUNT_MAX = 512, // limit on records that wait for their signer to become known
+    SYNC_RETRY_MS = 1000,         // minimum interval between requests to one peer
+    SYNC_BULK_COUNT = 16,         // this many new table records in one message indicate a bulk transfer
+    SYNC_BULK_MS = 150,           // how long a bulk transfer suppresses table sync with other peers
 };
 
 struct sync_waiting {
     struct node_id from;
     struct buffer envelope; // owned
-    uint64_t asked_ms;      // when its sender was asked for what it rests on; 0: it was not
-    bool is_listed;         // one of a list of members: no news to be told on
+    uint64_t requested_ms;  // time at which the sender was asked for the missing records, or 0
+    bool is_listed;         // came from a member list, so it is not gossiped further
 };
 
 struct sync {
     struct sync_waiting *waiting; // owned
     size_t waiting_count, waiting_capacity;
-    bool is_retrying;      // what waits is being tried again: nothing may be added
-    struct node_id feeder; // sends the table in bulk,
-    uint64_t fed_ms;       // until then
-    uint64_t repair_bytes; // sent since start
+    bool is_retrying;           // the waiting records are being retried, so none may be added
+    struct node_id bulk_sender; // the peer that is sending us the table in bulk
+    uint64_t bulk_until_ms;     // time until which the bulk transfer counts as active
+    uint64_t repair_bytes;      // repair bytes sent since startup
 };
 
 void sync_deinit(struct sync *sync);
 
-// `node` lastingly has something else than we.
+// Starts a repair with `node`, whose fingerprint for `what` has persistently differed from ours.
 void sync_repair(struct net *net, const struct node_id *node, enum gossip_what what);
-// The first node that answered since the start: it is asked for what went round before.
-void sync_met_first(struct net *net, const struct node_id *node);
-// It has sent SYNC_BULK_COUNT new records at once. `is_news`: others may lack them too.
-void sync_fed(struct net *net, const struct node_id *from, bool is_news);
-// Asks for what its authority log has beyond ours.
-void sync_ask_authority(struct net *net, const struct node_id *node);
-// A record is announced that was too large for a rumour: fetch it if it is not here.
+// Requests the directory and member list from the first node that replies after startup.
+void sync_on_first_peer(struct net *net, const struct node_id *node);
+// Records that `from` is sending the table in bulk. `is_new` means that other peers may be missing the
+// records too.
+void sync_on_bulk(struct net *net, const struct node_id *from, bool is_new);
+// Requests the authority log entries that `node` has beyond ours.
+void sync_request_authority(struct net *net, const struct node_id *node);
+// Fetches a record that was announced by id because it is too large for a rumor, unless we already have it.
 void sync_announced(struct net *net, const struct node_id *from, const struct hash *id);
 
-// A record whose signer or invite is not known here: ask the sender for what it rests on, try again then.
+// Queues a record whose signer or invite is unknown, and asks the sender for the records that it depends on.
 void sync_wait(struct net *net, const struct node_id *from, struct bytes envelope);
-// One that waited was taken or refused.
+// Removes a waiting record after it was accepted or rejected.
 void sync_drop_waiting(struct sync *sync, size_t at);
-// Nobody trusts this node any more: what waits of it waits in vain.
+// Drops the waiting records from a node that is no longer trusted.
 void sync_forget(struct net *net, const struct node_id *from);
 
-// Is it of the kinds 30-32, which gossip takes and not intake/intake.h?
-bool sync_is_about_members(struct bytes envelope);
-// Verifies and takes such a record; it waits where its signer is unknown. `from` NULL: it is from the disk.
-// `vouched_ms`: how long ago the sender knows the signer to have answered, or GOSSIP_NOT_VOUCHED.
+// Returns true for a membership record (kinds 30-32), which goes to gossip instead of intake/intake.h.
+bool sync_is_membership(struct bytes envelope);
+// Verifies and applies a membership record, or queues it if its signer is unknown. `from` is NULL for a
+// record from disk. `vouched_ms` is how long ago the sender knows the signer to have replied, or
+// GOSSIP_NOT_VOUCHED.
 void sync_member_record(struct net *net, struct bytes envelope, const struct node_id *from,
                         uint64_t vouched_ms);
 
-// Messages; false: malformed.
-bool sync_wanted(struct net *net, const struct node_id *from, struct bytes body);
-bool sync_authority_asked(struct net *net, const struct node_id *from, struct bytes body);
+// Message handlers. Each returns false if the message is malformed.
+bool sync_on_want(struct net *net, const struct node_id *from, struct bytes body);
+bool sync_on_authority(struct net *net, const struct node_id *from, struct bytes body);
 bool sync_reconcile(struct net *net, const struct node_id *from, struct bytes body);
-bool sync_members_wanted(struct net *net, const struct node_id *from, struct bytes body);
+bool sync_on_members_want(struct net *net, const struct node_id *from, struct bytes body);
 bool sync_members(struct net *net, const struct node_id *from, struct bytes body);
 
 #endif

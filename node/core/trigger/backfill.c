@@ -10,12 +10,12 @@
 #include "proto/frame.h"
 #include "proto/ids.h"
 
-static void claim(struct schedule *schedule, struct job *job, const struct jobs_pending *shape,
-                  const struct trigger *trigger, int64_t until_ms)
+static void claim_range(struct schedule *schedule, struct job *job, const struct jobs_pending *shape,
+                        const struct trigger *trigger, int64_t until_ms)
 {
     struct jobs_pending pending = *shape;
     while (trigger_next(trigger, pending.key.due_ms, &pending.key.due_ms) && pending.key.due_ms <= until_ms)
-        if (!known_find(&job->known, &pending.key))
+        if (!known_find(&job->attempts, &pending.key))
             schedule_attempt(schedule, job, &pending);
 }
 
@@ -30,7 +30,7 @@ void backfill_order(struct schedule *schedule, struct job *job, const struct has
                                  .start_ms = schedule->self->wall_ms};
     int64_t until_ms = MIN_OF(order->until_ms, schedule->self->wall_ms), last_ms;
     uint64_t count = 0;
-    if (!schedule_is_possible(schedule, job) || until_ms < order->from_ms)
+    if (!schedule_can_claim(schedule, job) || until_ms < order->from_ms)
         return;
     for (size_t i = 0; i < job->trigger_count; i++)
         if (job->triggers[i].compiled)
@@ -40,7 +40,7 @@ void backfill_order(struct schedule *schedule, struct job *job, const struct has
         shape.key.trigger = job->triggers[i].trigger;
         shape.key.due_ms = order->from_ms - 1;
         if (job->triggers[i].compiled)
-            claim(schedule, job, &shape, due_trigger(job->triggers[i].compiled), until_ms);
+            claim_range(schedule, job, &shape, due_trigger(job->triggers[i].compiled), until_ms);
     }
     schedule_job(schedule, job);
 }

@@ -1,11 +1,11 @@
-// backfill.h - an order to run the due times of a past range, each of them, one after another.
+// backfill.h - backfill: runs every due time in a past range, one after another, on an operator's request.
 //
-// Such an occurrence has a trigger, a due time and a cause, the order's record id; a plain due time has no
-// cause and a plain order no due time. So the due time as it was once decided stays as it is, and each order
-// makes it anew. The owner claims all of them when it takes the order up; from then on they are attempts in
-// waiting like any others, for a new owner too. They wait for each other and let everything else of the job
-// go first. The bounds of the schedule do not count: what would have been due before the job was made may be
-// wanted. The runner computes each due time again and sees that it lies in the range an operator signed.
+// A backfill occurrence has a trigger, a due time and a cause, which is the request's record id. A regular
+// due time has no cause and a manual run has no due time, so the original outcome is untouched and each
+// request creates new occurrences. The owner claims them all when it accepts the request; from then on they
+// are ordinary pending attempts, also for a new owner. They run one at a time and yield to all other runs of
+// the job. The schedule's start and end dates are ignored, so times before the job was created can be
+// backfilled. The runner recomputes each due time and checks that it lies in the signed range.
 #ifndef NODE_CORE_TRIGGER_BACKFILL_H
 #define NODE_CORE_TRIGGER_BACKFILL_H
 
@@ -17,10 +17,11 @@ struct order;
 struct schedule;
 
 enum {
-    BACKFILL_COUNT_MAX = 1000, // due times of one order, all triggers together
+    BACKFILL_COUNT_MAX = 1000, // maximum due times per request, over all triggers
 };
 
-// The job is owned here. `id` is the order's record. What is known already stays as it is.
+// Claims all due times of the request that are not known yet. This node must own the job. `id` is the
+// request's record id.
 void backfill_order(struct schedule *schedule, struct job *job, const struct hash *id,
                     const struct order *order);
 

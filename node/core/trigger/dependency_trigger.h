@@ -1,8 +1,8 @@
-// dependency_trigger.h - jobs that come after other jobs: dependencies, chains and joins.
+// dependency_trigger.h - triggers jobs that depend on other jobs: chains and fan-in.
 //
-// Which ends there are is known from cause/ends.h, and which of them make a job due from cause/upstream.h.
-// Here the owner of the job does that, as long as the ends are new enough and those before them have not
-// started it too often within the hour.
+// cause/ends.h tracks upstream results, and cause/upstream.h decides which of them make a job due. Here the
+// job's owner starts the run, provided that the results are recent enough and the hourly rate limit is not
+// exceeded.
 #ifndef NODE_CORE_TRIGGER_DEPENDENCY_TRIGGER_H
 #define NODE_CORE_TRIGGER_DEPENDENCY_TRIGGER_H
 
@@ -10,10 +10,11 @@ struct job;
 struct trigger_state;
 struct schedule;
 
-// Makes of the ends that came whatever is not known yet; for an owned job.
-void dependency_trigger_look(struct schedule *schedule, struct job *job);
-void dependency_trigger_tick(struct schedule *schedule); // after every event: once for all that came
+// Starts runs for upstream results that this owned job has not processed yet.
+void dependency_trigger_scan(struct schedule *schedule, struct job *job);
+// Processes all new results; called after every event
+void dependency_trigger_tick(struct schedule *schedule);
 void dependency_trigger_forget_drops(const struct schedule *schedule,
-                                     struct trigger_state *slot); // each second
+                                     struct trigger_state *slot); // clears an expired rate-limit problem
 
 #endif

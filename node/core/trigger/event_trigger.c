@@ -29,7 +29,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-// --- which of them a trigger listens to ---
+// --- matching events to a trigger ---
 
 static bool is_from(const struct schedule *schedule, const struct definition_trigger *trigger,
                     const struct event_set_item *item)
@@ -42,49 +42,49 @@ static bool is_from(const struct schedule *schedule, const struct definition_tri
            (!trigger->node[0] || strcmp(trigger->node, node->name) == 0);
 }
 
-static bool fits(const struct schedule *schedule, const struct job *job, uint16_t index,
-                 const struct event_set_item *item)
+static bool matches_event(const struct schedule *schedule, const struct job *job, uint16_t index,
+                          const struct event_set_item *item)
 {
     const struct definition_trigger *trigger = &jobs_definition(schedule->jobs, job)->triggers[index];
     return !item->is_denied && item->stamp > job->spec.since && item->expires_ms > schedule->self->wall_ms &&
-           name_fits(trigger->name, item->name) && is_from(schedule, trigger, item);
+           name_glob(trigger->name, item->name) && is_from(schedule, trigger, item);
 }
 
-// What the ledger knows of this trigger: when it last started, and how many did lately.
+// Builds the throttling rules from the trigger's settings, its last start and its number of recent starts.
 static struct event_fate_rules rules_of(const struct schedule *schedule, const struct job *job,
                                         uint16_t index)
 {
     const struct definition_trigger *trigger = &jobs_definition(schedule->jobs, job)->triggers[index];
     struct event_fate_rules rules = {
         .quiet_ms = trigger->quiet_ms, .throttle_ms = trigger->throttle_ms, .last_ms = INT64_MIN};
-    size_t most = event_fate_per_hour(trigger->throttle_ms);
-    for (size_t i = 0; i < job->known.count; i++) {
-        const struct known_due *due = &job->known.items[i];
+    size_t max = event_fate_per_hour(trigger->throttle_ms);
+    for (size_t i = 0; i < job->attempts.count; i++) {
+        const struct known_due *due = &job->attempts.items[i];
         if (!cause_is_of(job, due, index))
             continue;
         const struct event_set_item *item = event_set_find(&schedule->self->events, &due->key.cause);
         rules.last_ms =
             MAX_OF(rules.last_ms, item ? stamp_wall_ms(item->stamp) : due->attempts[0].claimed_ms);
     }
-    rules.room = most - MIN_OF(cause_count_lately(schedule->causes, job, index), most);
+    rules.budget = max - MIN_OF(cause_count_recent(schedule->causes, job, index), max);
     return rules;
 }
 
-struct listening {                        // of one trigger, at one look
+struct matches {                          // the events that match one trigger in one scan
     const struct event_set_item **events; // owned
     struct event_fate_item *items;        // owned
     size_t count;
-    int64_t look_ms; // wall: when one that waits may start; INT64_MAX: none waits
+    int64_t next_ms; // wall time at which a waiting event may start, or INT64_MAX if none waits
 };
 
-static void listening_deinit(struct listening *heard)
+static void matches_deinit(struct matches *found)
 {
-    free(heard->events);
-    free(heard->items);
+    free(found->events);
+    free(found->items);
 }
 
-// The events that fit, each with its fate.
-static void listen(struct schedule *schedule, struct job *job, uint16_t trigger, struct listening *ret)
+// Collects the matching events and decides for each whether it starts, waits or is dropped.
+static void collect_matches(struct schedule *schedule, struct job *job, uint16_t trigger, struct matches *ret)
 {
     const struct event_set *set = &schedule->self->events;
     ret->events = base_alloc(set->count + 1, sizeof *ret->events);
@@ -92,8 +92,8 @@ static void listen(struct schedule *schedule, struct job *job, uint16_t trigger,
     ret->count = 0;
     for (size_t i = 0; i < set->count; i++) {
         const struct event_set_item *item = set->items[i];
-        if (!fits(schedule, job, trigger, item) ||
-            barred_is(schedule, job, trigger, stamp_wall_ms(item->stamp)))
+        if (!matches_event(schedule, job, trigger, item) ||
+            barred_check(schedule, job, trigger, stamp_wall_ms(item->stamp)))
             continue;
         ret->events[ret->count] = item;
         ret->items[ret->count++] = (struct event_fate_item){
@@ -101,7 +101,7 @@ static void listen(struct schedule *schedule, struct job *job, uint16_t trigger,
             .is_started = cause_is_known(schedule->causes, job, trigger, &item->id.hash)};
     }
     const struct event_fate_rules rules = rules_of(schedule, job, trigger);
-    ret->look_ms = event_fate_judge(ret->items, ret->count, &rules, schedule->self->wall_ms);
+    ret->next_ms = event_fate_decide(ret->items, ret->count, &rules, schedule->self->wall_ms);
 }
 
 static void write_stretch(struct schedule *schedule, struct job *job, uint16_t trigger)
@@ -113,7 +113,7 @@ static void write_stretch(struct schedule *schedule, struct job *job, uint16_t t
                                              : reason_make(REASON_EVENT_RATE_LIMIT, EVENT_FATE_PER_HOUR);
     const struct known_key key = schedule_key(schedule, job, slot, slot->drops.first_ms);
     const struct ledger_verdict shape = {
-        .count = MIN_OF(slot->drops.count, (uint64_t)length_ms + 1), // one a millisecond
+        .count = MIN_OF(slot->drops.count, (uint64_t)length_ms + 1), // at most one per millisecond
         .status = throttle_ms ? LEDGER_SKIPPED : LEDGER_MISSED,
         .reason = reason.packed};
     schedule_verdict(schedule, job, &key, slot->drops.last_ms, &shape);
@@ -131,12 +131,12 @@ static bool is_expiring(const struct schedule *schedule, const struct event_set_
     return event->expires_ms <= schedule->self->wall_ms + (int64_t)EMISSIONS_LAST_MS;
 }
 
-// It never starts: another one did too shortly before, or there was no room until it expired.
-static bool is_lost(const struct schedule *schedule, const struct listening *heard, size_t index)
+// Returns true if the event will never start a run: it was throttled, or is expiring while rate-limited.
+static bool is_dropped(const struct schedule *schedule, const struct matches *found, size_t index)
 {
-    enum event_fate fate = heard->items[index].fate;
+    enum event_fate fate = found->items[index].decision;
     return fate == EVENT_FATE_THROTTLED ||
-           (fate == EVENT_FATE_CAPPED && is_expiring(schedule, heard->events[index]));
+           (fate == EVENT_FATE_CAPPED && is_expiring(schedule, found->events[index]));
 }
 
 static void begin_stretch(struct schedule *schedule, struct job *job, uint16_t trigger, int64_t at_ms)
@@ -146,21 +146,21 @@ static void begin_stretch(struct schedule *schedule, struct job *job, uint16_t t
         write_stretch(schedule, job, trigger);
     slot->drops.first_ms = at_ms;
     slot->drops.count = 0;
-    slot->drops.reported_ms = 0; // to be written at once
+    slot->drops.reported_ms = 0; // forces an immediate write
 }
 
-// Those that were too many: one range for a stretch of them, written at once and again while it grows. The
-// slot's cursor says up to when they are told of, so the next owner goes on there.
-static void settle_lost(struct schedule *schedule, struct job *job, uint16_t trigger,
-                        const struct listening *heard)
+// Records dropped events as a range, written at once and rewritten as it grows. The trigger's cursor marks
+// how far they are recorded, so the next owner continues from there.
+static void record_dropped(struct schedule *schedule, struct job *job, uint16_t trigger,
+                           const struct matches *found)
 {
     struct trigger_state *slot = &job->triggers[trigger];
     uint64_t throttle_ms = jobs_definition(schedule->jobs, job)->triggers[trigger].throttle_ms;
-    int64_t gap_ms = (int64_t)MAX_OF(throttle_ms, (uint64_t)EMISSIONS_TELL_MS);
+    int64_t gap_ms = (int64_t)MAX_OF(throttle_ms, (uint64_t)EMISSIONS_REPORT_MS);
     slot->drops.last_ms = MAX_OF(slot->drops.last_ms, slot->cursor.decided_ms);
-    for (size_t i = 0; i < heard->count; i++) {
-        int64_t at_ms = heard->items[i].at_ms;
-        if (at_ms <= slot->drops.last_ms || !is_lost(schedule, heard, i))
+    for (size_t i = 0; i < found->count; i++) {
+        int64_t at_ms = found->items[i].at_ms;
+        if (at_ms <= slot->drops.last_ms || !is_dropped(schedule, found, i))
             continue;
         if (!slot->drops.count || at_ms - slot->drops.last_ms > gap_ms ||
             at_ms - slot->drops.first_ms > (int64_t)EMISSIONS_STRETCH_MS)
@@ -169,22 +169,23 @@ static void settle_lost(struct schedule *schedule, struct job *job, uint16_t tri
         slot->drops.last_ms = at_ms;
     }
     if (is_unwritten(slot) &&
-        (!slot->drops.reported_ms || schedule->self->now_ms - slot->drops.reported_ms >= EMISSIONS_TELL_MS))
+        (!slot->drops.reported_ms || schedule->self->now_ms - slot->drops.reported_ms >= EMISSIONS_REPORT_MS))
         write_stretch(schedule, job, trigger);
 }
 
-// Those that wait for room in the hour are a trouble of the job, said once.
-static void tell_capped(struct schedule *schedule, struct job *job, uint16_t trigger,
-                        const struct listening *heard)
+// Sets or clears the job's problem for events that wait for the hourly limit, and logs each change once.
+static void report_capped(struct schedule *schedule, struct job *job, uint16_t trigger,
+                          const struct matches *found)
 {
-    const struct definition_trigger *of = &jobs_definition(schedule->jobs, job)->triggers[trigger];
+    const struct definition_trigger *settings = &jobs_definition(schedule->jobs, job)->triggers[trigger];
     struct reason reason = {0};
     bool is_capped = false;
-    for (size_t i = 0; i < heard->count; i++)
-        is_capped |= heard->items[i].fate == EVENT_FATE_CAPPED;
+    for (size_t i = 0; i < found->count; i++)
+        is_capped |= found->items[i].decision == EVENT_FATE_CAPPED;
     if (is_capped)
-        reason = reason_make(REASON_EVENTS_QUEUED, event_fate_per_hour(of->throttle_ms), of->name);
-    if (!jobs_set_trouble(&job->triggers[trigger], reason.packed))
+        reason =
+            reason_make(REASON_EVENTS_QUEUED, event_fate_per_hour(settings->throttle_ms), settings->name);
+    if (!jobs_set_warning(&job->triggers[trigger], reason.packed))
         return;
     story_write(schedule->self, job, NULL, is_capped ? reason.packed : REASON_CONST(LOG_EVENTS_RESUMED));
     if (is_capped)
@@ -192,51 +193,51 @@ static void tell_capped(struct schedule *schedule, struct job *job, uint16_t tri
                       reason_text(reason.packed).text);
 }
 
-static void forget_told(struct trigger_state *slot)
+static void clear_drops(struct trigger_state *slot)
 {
     slot->drops.last_ms = 0;
     slot->drops.count = 0;
-    (void)jobs_set_trouble(slot, "");
+    (void)jobs_set_warning(slot, "");
 }
 
-// While no node can run the job its events wait. Who settles it gives an outcome to those that expire.
+// Closes events that expire while the job cannot run. Until then they wait.
 static void close_blocked(struct schedule *schedule, struct job *job, uint16_t trigger)
 {
-    struct listening heard;
+    struct matches found;
     if (!schedule->self->events.count || !stall_may_settle(schedule, job) ||
-        schedule_is_possible(schedule, job))
+        schedule_can_claim(schedule, job))
         return;
-    listen(schedule, job, trigger, &heard);
-    for (size_t i = 0; i < heard.count; i++) {
-        const struct known_key key = cause_key(schedule->causes, job, trigger, &heard.events[i]->id.hash);
-        enum event_fate fate = heard.items[i].fate;
-        if ((fate == EVENT_FATE_STARTS || fate == EVENT_FATE_WAITS) && is_expiring(schedule, heard.events[i]))
-            schedule_close(schedule, job, &key, job->stall->status, job->stall->reason);
+    collect_matches(schedule, job, trigger, &found);
+    for (size_t i = 0; i < found.count; i++) {
+        const struct known_key key = cause_key(schedule->causes, job, trigger, &found.events[i]->id.hash);
+        enum event_fate fate = found.items[i].decision;
+        if ((fate == EVENT_FATE_STARTS || fate == EVENT_FATE_WAITS) && is_expiring(schedule, found.events[i]))
+            schedule_close(schedule, job, &key, job->suspension->status, job->suspension->reason);
     }
-    listening_deinit(&heard);
+    matches_deinit(&found);
 }
 
-void event_trigger_look(struct schedule *schedule, struct job *job, uint16_t trigger)
+void event_trigger_scan(struct schedule *schedule, struct job *job, uint16_t trigger)
 {
-    struct listening heard;
+    struct matches found;
     struct trigger_state *slot = &job->triggers[trigger];
-    schedule->causes->emissions.looked_ms = schedule->self->now_ms;
+    schedule->causes->custom_events.checked_ms = schedule->self->now_ms;
     close_blocked(schedule, job, trigger);
     if (job->tenure.role != TENURE_OWNER) {
         if (!node_id_equal(&job->tenure.promised.node, &schedule->self->id))
-            forget_told(slot); // it is the next owner's to say
+            clear_drops(slot); // the next owner will report the drops
         return;
     }
-    if (!schedule->self->events.count && !slot->trouble && !is_unwritten(slot))
+    if (!schedule->self->events.count && !slot->warning && !is_unwritten(slot))
         return;
-    listen(schedule, job, trigger, &heard);
-    if (heard.look_ms != INT64_MAX)
-        causes_look_at(schedule->causes,
-                       schedule->self->now_ms + (uint64_t)(heard.look_ms - schedule->self->wall_ms) + 1);
-    settle_lost(schedule, job, trigger, &heard);
-    tell_capped(schedule, job, trigger, &heard);
-    for (size_t i = 0; i < heard.count; i++)
-        if (heard.items[i].fate == EVENT_FATE_STARTS)
-            (void)schedule_occur(schedule, job, trigger, &heard.events[i]->id.hash);
-    listening_deinit(&heard);
+    collect_matches(schedule, job, trigger, &found);
+    if (found.next_ms != INT64_MAX)
+        causes_check_at(schedule->causes,
+                        schedule->self->now_ms + (uint64_t)(found.next_ms - schedule->self->wall_ms) + 1);
+    record_dropped(schedule, job, trigger, &found);
+    report_capped(schedule, job, trigger, &found);
+    for (size_t i = 0; i < found.count; i++)
+        if (found.items[i].decision == EVENT_FATE_STARTS)
+            (void)schedule_fire(schedule, job, trigger, &found.events[i]->id.hash);
+    matches_deinit(&found);
 }

@@ -1,8 +1,8 @@
-// event_trigger.h - jobs that wait for an event: which events start a run, which are throttled.
+// event_trigger.h - triggers jobs on custom events.
 //
-// Debounced (`quiet`), throttled and capped by cause/event_fate.h. What comes of that is done here: starts,
-// one range in the ledger for those that were too many, and a trouble of the job while some wait for room in
-// the hour.
+// cause/event_fate.h applies debouncing (`quiet`), throttling and the hourly limit. This module acts on the
+// outcome: it starts runs, records dropped events as one range in the ledger, and reports a job problem while
+// events wait for the hourly limit.
 #ifndef NODE_CORE_TRIGGER_EVENT_TRIGGER_H
 #define NODE_CORE_TRIGGER_EVENT_TRIGGER_H
 
@@ -11,7 +11,7 @@
 struct job;
 struct schedule;
 
-// The job is owned here: starts what this trigger listens to and nobody started yet.
-void event_trigger_look(struct schedule *schedule, struct job *job, uint16_t trigger);
+// Starts a run for each matching event that has none yet. Only the job's owner starts runs.
+void event_trigger_scan(struct schedule *schedule, struct job *job, uint16_t trigger);
 
 #endif

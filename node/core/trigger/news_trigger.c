@@ -21,192 +21,198 @@
 #include <stdlib.h>
 
 struct subject {
-    struct news_state state; // first: by its subject
-    struct news_past past;
-    bool is_seen; // `state` says something
+    struct news_state state; // must be first: the array is sorted by its subject id
+    struct news_history history;
+    bool has_state; // `state` is valid
 };
 
-struct look {
+struct scan {
     struct schedule *schedule;
     struct job *job;
     uint16_t trigger;
     struct subject *subjects; // owned, sorted
     size_t count, capacity;
-    size_t under_way_count;
+    size_t in_flight_count;
 };
 
-static struct subject *find(const struct look *look, const struct node_id *id)
+static struct subject *find_subject(const struct scan *scan, const struct node_id *id)
 {
     size_t at;
-    return sorted_find(SORTED(look->subjects, look->count, sorted_by_node), id, &at) ? &look->subjects[at]
+    return sorted_find(SORTED(scan->subjects, scan->count, sorted_by_node), id, &at) ? &scan->subjects[at]
                                                                                      : NULL;
 }
 
-static struct subject *get(struct look *look, const struct node_id *id)
+static struct subject *get_subject(struct scan *scan, const struct node_id *id)
 {
     size_t at;
-    if (!sorted_find(SORTED(look->subjects, look->count, sorted_by_node), id, &at))
-        SORTED_INSERT(look->subjects, look->count, look->capacity, at)->state.subject = *id;
-    return &look->subjects[at];
+    if (!sorted_find(SORTED(scan->subjects, scan->count, sorted_by_node), id, &at))
+        SORTED_INSERT(scan->subjects, scan->count, scan->capacity, at)->state.subject = *id;
+    return &scan->subjects[at];
 }
 
-// Asked for anew each time: starting something may change which definitions are decoded.
-static const struct definition_trigger *trigger_of(const struct look *look)
+// Fetches the trigger each time, because starting a run may evict the definition from the cache.
+static const struct definition_trigger *trigger_of(const struct scan *scan)
 {
-    return &jobs_definition(look->schedule->jobs, look->job)->triggers[look->trigger];
+    return &jobs_definition(scan->schedule->jobs, scan->job)->triggers[scan->trigger];
 }
 
-// --- what was told ---
+// --- alerts already sent ---
 
-static enum news_fate fate_of(const struct look *look, const struct known_due *due)
+static enum news_delivery fate_of(const struct scan *scan, const struct known_due *due)
 {
     struct retry retry;
     if (due->status == LEDGER_OK)
         return NEWS_DELIVERED;
     return due->status == LEDGER_OPEN ||
-                   retry_find(jobs_definition(look->schedule->jobs, look->job), due, &retry)
-               ? NEWS_UNDER_WAY
+                   retry_find(jobs_definition(scan->schedule->jobs, scan->job), due, &retry)
+               ? NEWS_IN_FLIGHT
                : NEWS_UNDELIVERED;
 }
 
-// Under whichever version of its schedule: an edit tells nothing twice.
-static void add_pasts(struct look *look)
+// Collects the channel's recent alerts from all schedule versions, so that editing the channel repeats no
+// alert.
+static void add_sent_alerts(struct scan *scan)
 {
-    int64_t wall_ms = look->schedule->self->wall_ms;
-    for (size_t i = 0; i < look->job->known.count; i++) {
-        const struct known_due *due = &look->job->known.items[i];
+    int64_t wall_ms = scan->schedule->self->wall_ms;
+    for (size_t i = 0; i < scan->job->attempts.count; i++) {
+        const struct known_due *due = &scan->job->attempts.items[i];
         struct news news;
-        if (!known_has_happened(&due->key) || jobs_is_part(look->job, &due->key.target) ||
-            !news_decode(&due->key.cause, &news) || news.at_ms > wall_ms + NEWS_AGAIN_MS ||
+        if (!known_is_event(&due->key) || jobs_is_task(scan->job, &due->key.target) ||
+            !news_decode(&due->key.cause, &news) || news.at_ms > wall_ms + NEWS_RETRY_MS ||
             news.at_ms < wall_ms - 2 * NEWS_REMINDER_MS)
             continue;
-        enum news_fate fate = fate_of(look, due);
-        look->under_way_count += fate == NEWS_UNDER_WAY && wall_ms - news.at_ms < NEWS_AGAIN_MS_MAX;
-        news_add(&get(look, &news.subject)->past, &news, fate);
+        enum news_delivery fate = fate_of(scan, due);
+        scan->in_flight_count += fate == NEWS_IN_FLIGHT && wall_ms - news.at_ms < NEWS_RETRY_MS_MAX;
+        news_add(&get_subject(scan, &news.subject)->history, &news, fate);
     }
 }
 
-// --- how things are ---
+// --- current state ---
 
-static bool is_wanted(const struct look *look, const struct job *job)
+static bool is_wanted(const struct scan *scan, const struct job *job)
 {
-    const struct definition_trigger *trigger = trigger_of(look);
+    const struct definition_trigger *trigger = trigger_of(scan);
     bool is_named = !trigger->job_count;
-    if (!job || !job->row || job->spec.is_paused || job == look->job ||
+    if (!job || !job->row || job->spec.is_paused || job == scan->job ||
         !(trigger->changes & DEFINITION_OF_JOBS))
         return false;
     for (size_t i = 0; i < trigger->job_count; i++)
-        is_named |= upstream_means(trigger->jobs[i], job->name, false);
+        is_named |= upstream_matches(trigger->jobs[i], job->name, false);
     return is_named;
 }
 
-// A job that each node runs is bad while it is so anywhere, and a failure is over when the node that had it
-// says so.
-static void add_report(struct subject *subject, const struct job *job, const struct message_health *said)
+// Merges one health report. A per-node job is failing while it fails on any node, and recovers only when that
+// node reports success.
+static void add_report(struct subject *subject, const struct job *job, const struct message_health *report)
 {
     struct news_state *state = &subject->state;
-    bool is_bad = said->bad_ms > said->good_ms;
-    if (is_bad != state->is_bad ? is_bad : said->bad_ms >= state->bad_ms) {
+    bool is_bad = report->bad_ms > report->good_ms;
+    if (is_bad != state->is_bad ? is_bad : report->bad_ms >= state->bad_ms) {
         state->is_bad = is_bad;
-        state->status = said->status;
-        state->bad_ms = said->bad_ms;
-        state->good_ms = job->spec.is_per_node ? said->bad_ms : said->good_ms;
+        state->status = report->status;
+        state->bad_ms = report->bad_ms;
+        state->good_ms = job->spec.is_per_node ? report->bad_ms : report->good_ms;
     }
-    subject->is_seen = true;
+    subject->has_state = true;
 }
 
-static void add_jobs(struct look *look)
+static void add_jobs(struct scan *scan)
 {
-    const struct health *health = &look->schedule->causes->health;
+    const struct health *health = &scan->schedule->causes->health;
     for (size_t i = 0; i < health->report_count; i++) {
         const struct health_report *report = &health->reports[i];
-        const struct job *job = jobs_find(look->schedule->jobs, report->said.job);
-        if (is_wanted(look, job) && job->life == report->said.life)
-            add_report(get(look, &report->subject), job, &report->said);
+        const struct job *job = jobs_find(scan->schedule->jobs, report->message.job);
+        if (is_wanted(scan, job) && job->life == report->message.life)
+            add_report(get_subject(scan, &report->subject), job, &report->message);
     }
 }
 
-// Who left said so, and who was expelled or replaced is missed by nobody. Time in which this node slept does
-// not count.
-static void add_machine(struct look *look, const struct members_node *member)
+// Records whether a node is offline. Nodes that left, were expelled or were replaced raise no alert. Time
+// during which this node was suspended does not count.
+static void add_node(struct scan *scan, const struct members_node *member)
 {
-    const struct fleet *fleet = look->schedule->fleet;
-    const struct self *self = look->schedule->self;
+    const struct fleet *fleet = scan->schedule->fleet;
+    const struct self *self = scan->schedule->self;
     const struct directory_node *node = directory_find(&self->directory, &member->id);
     enum fleet_state state = fleet_state_of(fleet, &member->id);
-    bool is_there = state == FLEET_ALIVE || node_id_equal(&member->id, &self->id);
-    bool is_away = !is_there && state != FLEET_LEFT && node && fleet_is_gone(fleet, &member->id) &&
-                   !fleet_is_history(fleet, node);
-    struct subject *subject = is_away ? get(look, &member->id) : is_there ? find(look, &member->id) : NULL;
+    bool is_online = state == FLEET_ALIVE || node_id_equal(&member->id, &self->id);
+    bool is_offline = !is_online && state != FLEET_LEFT && node && fleet_is_gone(fleet, &member->id) &&
+                      !fleet_is_obsolete(fleet, node);
+    struct subject *subject = is_offline  ? get_subject(scan, &member->id)
+                              : is_online ? find_subject(scan, &member->id)
+                                          : NULL;
     if (!subject)
         return;
     uint64_t since_ms =
         MAX_OF(state == FLEET_DEAD ? member->state_ms : member->unheard_ms, fleet->returned_ms);
-    subject->is_seen = true;
-    subject->state.is_bad = is_away;
-    subject->state.bad_ms = is_away ? MAX_OF(self->wall_ms - (int64_t)(self->now_ms - since_ms), 1) : 0;
-    subject->state.good_ms = is_away ? 0 : LIMIT_WALL_MS_MAX;
+    subject->has_state = true;
+    subject->state.is_bad = is_offline;
+    subject->state.bad_ms = is_offline ? MAX_OF(self->wall_ms - (int64_t)(self->now_ms - since_ms), 1) : 0;
+    subject->state.good_ms = is_offline ? 0 : LIMIT_WALL_MS_MAX;
 }
 
-static void add_machines(struct look *look)
+static void add_nodes(struct scan *scan)
 {
-    const struct members *members = gossip_members(look->schedule->fleet->gossip);
-    if (!(trigger_of(look)->changes & DEFINITION_OF_MACHINES) || !fleet_is_settled(look->schedule->fleet))
+    const struct members *members = gossip_members(scan->schedule->fleet->gossip);
+    if (!(trigger_of(scan)->changes & DEFINITION_OF_MACHINES) || !fleet_is_settled(scan->schedule->fleet))
         return;
     for (size_t i = 0; i < members->count; i++)
-        add_machine(look, members->nodes[i]);
+        add_node(scan, members->nodes[i]);
 }
 
-static bool is_missed(const struct subject *subject)
+static bool lacks_report(const struct subject *subject)
 {
-    return subject && !subject->is_seen && subject->past.last.status && news_is_pending(&subject->past);
+    return subject && !subject->has_state && subject->history.last.status &&
+           news_is_pending(&subject->history);
 }
 
-// Who sees to a job now may never have known that it was bad, and so says nothing of it.
-static void ask_for_missed(const struct look *look)
+// Requests reports for jobs with an open alert but no report. Their current owner may not know of the failure
+// and so would never report the recovery.
+static void request_reports(const struct scan *scan)
 {
-    const struct jobs *jobs = look->schedule->jobs;
+    const struct jobs *jobs = scan->schedule->jobs;
     bool is_any = false;
-    for (size_t i = 0; look->schedule->causes->health.is_repeating && i < look->count; i++)
-        is_any |= is_missed(&look->subjects[i]);
+    for (size_t i = 0; scan->schedule->causes->health.is_repeating && i < scan->count; i++)
+        is_any |= lacks_report(&scan->subjects[i]);
     for (size_t i = 0; is_any && i < jobs->count; i++) {
         const struct job *job = jobs->items[i];
         const struct node_id id = news_subject(job->name, job->life);
-        if (is_missed(find(look, &id)) && is_wanted(look, job))
-            bulletin_ask(look->schedule, job);
+        if (lacks_report(find_subject(scan, &id)) && is_wanted(scan, job))
+            bulletin_request(scan->schedule, job);
     }
 }
 
-// --- what follows ---
+// --- sending alerts ---
 
-// What was never tried goes first: news that cannot be delivered holds up no other.
-static void tell(struct look *look, bool is_first_try)
+// Starts the alerts that are due, either first tries or repeats. First tries go first, so that an
+// undeliverable alert blocks no others.
+static void send_alerts(struct scan *scan, bool is_first_try)
 {
-    const struct news_rules rules = {.wall_ms = look->schedule->self->wall_ms,
-                                     .since_ms = stamp_wall_ms(look->job->spec.since),
-                                     .patience_ms = (int64_t)trigger_of(look)->delay_ms};
-    for (size_t i = 0; i < look->count && look->under_way_count < NEWS_TRIGGER_UNDER_WAY_MAX; i++) {
-        const struct subject *subject = &look->subjects[i];
+    const struct news_rules rules = {.wall_ms = scan->schedule->self->wall_ms,
+                                     .since_ms = stamp_wall_ms(scan->job->spec.since),
+                                     .grace_ms = (int64_t)trigger_of(scan)->delay_ms};
+    for (size_t i = 0; i < scan->count && scan->in_flight_count < NEWS_TRIGGER_IN_FLIGHT_MAX; i++) {
+        const struct subject *subject = &scan->subjects[i];
         struct news news;
-        if (!subject->is_seen || !news_next(&subject->past, &subject->state, &rules, &news) ||
+        if (!subject->has_state || !news_next(&subject->history, &subject->state, &rules, &news) ||
             !news.tries != is_first_try)
             continue;
         const struct hash cause = news_encode(&news);
-        look->under_way_count += schedule_occur(look->schedule, look->job, look->trigger, &cause);
+        scan->in_flight_count += schedule_fire(scan->schedule, scan->job, scan->trigger, &cause);
     }
 }
 
-void news_trigger_look(struct schedule *schedule, struct job *job, uint16_t trigger)
+void news_trigger_scan(struct schedule *schedule, struct job *job, uint16_t trigger)
 {
-    struct look look = {.schedule = schedule, .job = job, .trigger = trigger};
-    if (!job->health.is_read || !schedule_is_possible(schedule, job) ||
+    struct scan scan = {.schedule = schedule, .job = job, .trigger = trigger};
+    if (!job->health.is_read || !schedule_can_claim(schedule, job) ||
         blackout_reason(job, trigger, schedule->self->wall_ms))
         return;
-    add_pasts(&look);
-    add_jobs(&look);
-    add_machines(&look);
-    ask_for_missed(&look);
-    tell(&look, true);
-    tell(&look, false);
-    free(look.subjects);
+    add_sent_alerts(&scan);
+    add_jobs(&scan);
+    add_nodes(&scan);
+    request_reports(&scan);
+    send_alerts(&scan, true);
+    send_alerts(&scan, false);
+    free(scan.subjects);
 }

@@ -1,12 +1,13 @@
-// news_trigger.h - channels: jobs that are due when a job or a machine goes wrong, stays so, or is well
-// again.
+// news_trigger.h - triggers alert channels: jobs that run when a job or node fails, keeps failing or
+// recovers.
 //
-// The owner of a channel lays side by side, for each subject, what the channel's ledger says was told and how
-// things are now: of jobs by what is reported (cause/health.h), of machines by its own view. What follows
-// from the two is for cause/news.h to say. From there on a piece of news is an occurrence like any other, so
-// it is tried again, on other nodes too, and whoever takes the channel over finds it.
+// For each subject, the channel's owner compares the alerts already in the channel's ledger with the current
+// state, taken from health reports for jobs (cause/health.h) and from its own membership view for nodes.
+// cause/news.h decides whether an alert is due. An alert is then an ordinary occurrence, so it is retried, on
+// other nodes too, and survives a takeover.
 //
-// Each part of a fleet that is split tells what it sees. A channel does not hear of itself, but of others.
+// During a partition, each side alerts on what it sees. A channel receives alerts about other channels but
+// not about itself.
 #ifndef NODE_CORE_TRIGGER_NEWS_TRIGGER_H
 #define NODE_CORE_TRIGGER_NEWS_TRIGGER_H
 
@@ -15,8 +16,9 @@
 struct job;
 struct schedule;
 
-enum { NEWS_TRIGGER_UNDER_WAY_MAX = 32 }; // of one channel; more news waits for those to end
+enum { NEWS_TRIGGER_IN_FLIGHT_MAX = 32 }; // alerts in flight per channel; further ones wait
 
-void news_trigger_look(struct schedule *schedule, struct job *job, uint16_t trigger); // each second
+// Called once per second
+void news_trigger_scan(struct schedule *schedule, struct job *job, uint16_t trigger);
 
 #endif

@@ -24,33 +24,34 @@
 #include <string.h>
 
 enum {
-    ORDERS_AGE_MS = 2 * 3600 * 1000, // older ones were carried out or missed before this start
-    ORDERS_GRACE_MS = 2000,          // what was taken up at the last moment is known by then
-    ORDERS_CLOSE_MS = 300 * 1000,    // for so long somebody sees that nobody took it up
+    ORDERS_AGE_MS = 2 * 3600 * 1000, // older requests are assumed to have been executed or missed already
+    ORDERS_GRACE_MS = 2000,          // time allowed for a last-moment claim to arrive
+    ORDERS_CLOSE_MS = 300 * 1000,    // how long after expiry an unexecuted request can still be closed
 };
 
-// "Run it on all machines" means those of that moment, not who joins while the order holds.
-static bool was_there(const struct schedule *schedule, const struct job *job, const struct order *order)
+// Returns false for a per-node job if this node joined after the request was made.
+static bool was_in_fleet(const struct schedule *schedule, const struct job *job, const struct order *order)
 {
     const struct directory_node *self = directory_find(&schedule->self->directory, &schedule->self->id);
     return !job->spec.is_per_node || (self && directory_node_joined_ms(self) <= stamp_wall_ms(order->stamp));
 }
 
-// A job that has one owner is that one's to see to, whichever node is to run it (job/placement.h).
+// Returns true if this node must handle the request. A run of a single-owner job goes through the owner,
+// whichever node will execute it (job/placement.h).
 static bool concerns(const struct schedule *schedule, const struct job *job, const struct order *order)
 {
     return (order->action == ORDER_RUN && job && !job->spec.is_per_node) ||
            recovery_order_is_for_me(schedule, order);
 }
 
-// Is it an order to run this job, as it lives, that is to be carried out here?
-static bool is_mine(const struct schedule *schedule, const struct job *job, const struct order *order)
+// Returns true if this is a run request for the job's current incarnation that applies to this node.
+static bool is_runnable(const struct schedule *schedule, const struct job *job, const struct order *order)
 {
     return order->action == ORDER_RUN && job && job->row && job->life == order->life &&
-           was_there(schedule, job, order);
+           was_in_fleet(schedule, job, order);
 }
 
-// Shortens a text that fills its buffer, between two characters, and marks it with dots.
+// Truncates a text that fills its buffer at a character boundary, and appends "...".
 static void mark_truncation(char *text, size_t size)
 {
     const size_t max = size - sizeof "...";
@@ -86,18 +87,18 @@ struct reason orders_describe(const struct self *self, const struct table_order 
     return entry;
 }
 
-// The story outlasts the order, which is forgotten after a day.
+// Starts a manual run. Its details go to the event log, because the request itself is deleted after a day.
 static void run_now(struct schedule *schedule, struct job *job, const struct table_order *row)
 {
     const struct known_key key = {.trigger = OCCURRENCE_ORDER,
                                   .target = jobs_target(schedule->jobs, job),
                                   .cause = row->record->id.hash};
-    if (!known_find(&job->known, &key) && !schedule_is_waiting(job, &key))
+    if (!known_find(&job->attempts, &key) && !schedule_is_waiting(job, &key))
         story_write(schedule->self, job, &key, orders_describe(schedule->self, row).packed);
     schedule_order(schedule, job, &key.cause, row->order.not_before_ms);
 }
 
-void orders_follow(struct schedule *schedule, const struct table_order *row)
+void orders_execute(struct schedule *schedule, const struct table_order *row)
 {
     const struct order *order = &row->order;
     char name[NAME_JOB_ROOM];
@@ -108,11 +109,11 @@ void orders_follow(struct schedule *schedule, const struct table_order *row)
         stamp_wall_ms(order->stamp) + ORDERS_AGE_MS < schedule->self->wall_ms)
         return;
     if (order->action == ORDER_CANCEL) {
-        bool is_one = memcmp(&order->run, &(struct run_id){{0}}, sizeof order->run) != 0;
-        runs_cancel(schedule->runs, name, is_one ? &order->run : NULL);
+        bool is_single = memcmp(&order->run, &(struct run_id){{0}}, sizeof order->run) != 0;
+        runs_cancel(schedule->runs, name, is_single ? &order->run : NULL);
         if (job)
-            schedule_cancel(schedule, job, is_one ? &order->run : NULL);
-    } else if (is_mine(schedule, job, order) && job->tenure.role == TENURE_OWNER) {
+            schedule_cancel(schedule, job, is_single ? &order->run : NULL);
+    } else if (is_runnable(schedule, job, order) && job->tenure.role == TENURE_OWNER) {
         if (order->from_ms)
             backfill_order(schedule, job, &row->record->id.hash, order);
         else
@@ -120,28 +121,28 @@ void orders_follow(struct schedule *schedule, const struct table_order *row)
     }
 }
 
-void orders_take_up(struct schedule *schedule, const char *job)
+void orders_resume(struct schedule *schedule, const char *job)
 {
     for (const struct table_order *row = NULL; (row = table_next_order(&schedule->self->table, row));) {
         char name[NAME_JOB_ROOM];
         recovery_order_job(&row->order, name);
         if (row->order.action == ORDER_RUN && strcmp(name, job) == 0)
-            orders_follow(schedule, row);
+            orders_execute(schedule, row);
     }
 }
 
-// Of a range of due times, each has the order as its cause.
-static bool is_taken_up(const struct job *job, const struct hash *id)
+// Returns true if any known occurrence has the request as its cause, which includes backfill runs.
+static bool is_claimed(const struct job *job, const struct hash *id)
 {
-    return FIND_BY(job->known.items, job->known.count, key.cause, id) != NULL;
+    return FIND_BY(job->attempts.items, job->attempts.count, key.cause, id) != NULL;
 }
 
 static void close_order(struct schedule *schedule, struct job *job, const struct hash *id)
 {
     const struct known_key key = {
         .trigger = OCCURRENCE_ORDER, .target = jobs_target(schedule->jobs, job), .cause = *id};
-    if (job->stall)
-        schedule_close(schedule, job, &key, job->stall->status, job->stall->reason);
+    if (job->suspension)
+        schedule_close(schedule, job, &key, job->suspension->status, job->suspension->reason);
     else if (job->problem)
         schedule_close(schedule, job, &key, LEDGER_BLOCKED, job->problem);
     else
@@ -158,9 +159,9 @@ void orders_tick(struct schedule *schedule)
             continue;
         recovery_order_job(order, name);
         struct job *job = jobs_find(schedule->jobs, name);
-        if (concerns(schedule, job, order) && is_mine(schedule, job, order) &&
+        if (concerns(schedule, job, order) && is_runnable(schedule, job, order) &&
             (job->tenure.role == TENURE_OWNER || job->ranking.records_skips) &&
-            schedule->self->storage != EVENT_STORAGE_FAILED && !is_taken_up(job, &row->record->id.hash))
+            schedule->self->storage != EVENT_STORAGE_FAILED && !is_claimed(job, &row->record->id.hash))
             close_order(schedule, job, &row->record->id.hash);
     }
 }

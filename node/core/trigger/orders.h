@@ -1,9 +1,9 @@
-// orders.h - what people ordered: run a job now, run its past due times anew, cancel.
+// orders.h - executes operators' requests: manual runs, backfills and cancellations.
 //
-// An order is a signed record that every node has (crdt/table.h). Who owns the job takes it up once, as an
-// occurrence whose cause is the order's record id; a job that each node runs is started by the machines that
-// belonged to the fleet when it was ordered. An order that nobody could take up in its time gets an outcome
-// too: the owner writes it or, where no node may own the job, the first of its keepers (schedule/stall.h).
+// A request is a signed record replicated to every node (crdt/table.h). The job's owner executes it once, as
+// an occurrence whose cause is the request's record id. A per-node job is started on the nodes that were in
+// the fleet at the time of the request. A request that expires without being executed also gets an outcome,
+// written by the owner or, if no node is eligible, by the job's first replica (schedule/stall.h).
 #ifndef NODE_CORE_TRIGGER_ORDERS_H
 #define NODE_CORE_TRIGGER_ORDERS_H
 
@@ -13,11 +13,11 @@ struct schedule;
 struct self;
 struct table_order;
 
-// Does what the order says, if that is for this node and there is time for it.
-void orders_follow(struct schedule *schedule, const struct table_order *order);
-// Takes up orders for this job that wait for an owner.
-void orders_take_up(struct schedule *schedule, const char *job);
-// Closes what nobody took up in time; each second.
+// Executes the request if it applies to this node and has not expired.
+void orders_execute(struct schedule *schedule, const struct table_order *order);
+// Executes the job's run requests that were waiting for an owner.
+void orders_resume(struct schedule *schedule, const char *job);
+// Records an outcome for requests that expired without being executed. Called once per second.
 void orders_tick(struct schedule *schedule);
 
 // Returns the event-log entry for a manual run: who requested it, the names of its variables, its arguments.

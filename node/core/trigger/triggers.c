@@ -35,7 +35,7 @@
 
 // --- boot ---
 
-static bool is_here(const struct schedule *schedule, const struct job *job)
+static bool is_pinned_here(const struct schedule *schedule, const struct job *job)
 {
     return job->row && (job->spec.is_per_node || jobs_definition(schedule->jobs, job)->node[0]) &&
            jobs_runs_on(schedule->jobs, job, &schedule->self->id);
@@ -57,22 +57,22 @@ void triggers_reset_job(struct job *job)
 
 void triggers_ready(struct schedule *schedule)
 {
-    struct happenings *happenings = &schedule->causes->happenings;
+    struct trigger_check *happenings = &schedule->causes->check;
     happenings->is_boot_new = memcmp(happenings->boot, happenings->boot_done, sizeof happenings->boot) != 0;
     for (size_t i = 0; happenings->is_boot_new && i < schedule->jobs->count; i++) {
         struct job *job = schedule->jobs->items[i];
-        job->events.awaits_boot =
-            job->spec.has_event_trigger && is_here(schedule, job) && has_kind(schedule, job, DEFINITION_BOOT);
+        job->events.awaits_boot = job->spec.has_event_trigger && is_pinned_here(schedule, job) &&
+                                  has_kind(schedule, job, DEFINITION_BOOT);
     }
     for (size_t i = 0; i < schedule->jobs->count; i++)
-        triggers_offer(schedule, schedule->jobs->items[i]);
+        triggers_watch_files(schedule, schedule->jobs->items[i]);
 }
 
-// The delays of boot triggers count from the boot of the machine, whatever its wall clock shows. A job that
-// cannot run here for long after that waits no longer, so that the boot comes to its end.
-static void look_at_boot(struct schedule *schedule, struct job *job)
+// Fires boot triggers whose delay since the machine's boot has passed. A job that still cannot run
+// CAUSE_BOOT_MS later stops waiting, so that the boot can be marked done.
+static void scan_boot(struct schedule *schedule, struct job *job)
 {
-    const struct hash cause = boot_cause(schedule->causes->happenings.boot, &schedule->self->id);
+    const struct hash cause = boot_cause(schedule->causes->check.boot, &schedule->self->id);
     bool is_waiting = false;
     for (uint16_t i = 0; i < job->trigger_count; i++) {
         const struct definition_trigger *trigger = &jobs_definition(schedule->jobs, job)->triggers[i];
@@ -81,19 +81,19 @@ static void look_at_boot(struct schedule *schedule, struct job *job)
         uint64_t delay_ms = trigger->delay_ms, ready_ms = schedule->self->now_ms - schedule->self->booted_ms;
         if (schedule->self->boottime_ns / 1000000 < delay_ms)
             is_waiting = true;
-        else if (schedule_is_possible(schedule, job))
-            (void)schedule_occur(schedule, job, i, &cause);
+        else if (schedule_can_claim(schedule, job))
+            (void)schedule_fire(schedule, job, i, &cause);
         else
             is_waiting |= ready_ms < delay_ms + CAUSE_BOOT_MS;
     }
     job->events.awaits_boot = is_waiting;
 }
 
-// The boot is over only when nothing waits any more: whoever is killed before that begins anew, and the
-// ledger knows what ran.
-void triggers_keep_house(struct schedule *schedule)
+// Marks the boot as done once no job waits for it. An agent killed before that tries again, and the ledger
+// prevents duplicate runs.
+void triggers_finish_boot(struct schedule *schedule)
 {
-    struct happenings *happenings = &schedule->causes->happenings;
+    struct trigger_check *happenings = &schedule->causes->check;
     if (!happenings->is_boot_new)
         return;
     for (size_t i = 0; i < schedule->jobs->count; i++)
@@ -104,12 +104,12 @@ void triggers_keep_house(struct schedule *schedule)
     outbox_write_meta(&schedule->self->outbox, "boot", bytes_of(happenings->boot, sizeof happenings->boot));
 }
 
-// --- members: a node came, left or died ---
+// --- members: a node joined, left or died ---
 
-enum { COMINGS_TELL_MS = 60000 };
+enum { CAP_LOG_INTERVAL_MS = 60000 };
 
-static bool fits(const struct schedule *schedule, const struct job *job, uint16_t index,
-                 const struct comings_change *change)
+static bool matches_change(const struct schedule *schedule, const struct job *job, uint16_t index,
+                           const struct comings_change *change)
 {
     const struct definition_trigger *trigger = &jobs_definition(schedule->jobs, job)->triggers[index];
     const struct directory_node *node = directory_find(&schedule->self->directory, &change->member.node);
@@ -120,67 +120,67 @@ static bool fits(const struct schedule *schedule, const struct job *job, uint16_
            (!trigger->node[0] || strcmp(trigger->node, node->name) == 0);
 }
 
-static void tell_capped(struct schedule *schedule, struct job *job, uint16_t trigger)
+static void log_capped(struct schedule *schedule, struct job *job, uint16_t trigger)
 {
     struct trigger_state *slot = &job->triggers[trigger];
-    if (slot->drops.reported_ms && schedule->self->now_ms - slot->drops.reported_ms < COMINGS_TELL_MS)
+    if (slot->drops.reported_ms && schedule->self->now_ms - slot->drops.reported_ms < CAP_LOG_INTERVAL_MS)
         return;
     slot->drops.reported_ms = schedule->self->now_ms;
     story_add(schedule->self, job, NULL, REASON_LOG_MEMBER_RATE_LIMIT, EVENT_FATE_PER_HOUR);
 }
 
-// Changes of the last minutes (cause/comings.h) that fit the trigger make the job due once each, at most
-// EVENT_FATE_PER_HOUR of them in an hour.
-static void look_at_members(struct schedule *schedule, struct job *job, uint16_t trigger)
+// Starts one run for each recent member change (cause/comings.h) that matches the trigger, up to
+// EVENT_FATE_PER_HOUR per hour.
+static void scan_members(struct schedule *schedule, struct job *job, uint16_t trigger)
 {
-    const struct comings *comings = &schedule->causes->comings;
+    const struct comings *comings = &schedule->causes->member_events;
     if (!comings->change_count || job->tenure.role != TENURE_OWNER)
         return;
-    size_t lately = cause_count_lately(schedule->causes, job, trigger);
+    size_t recent_count = cause_count_recent(schedule->causes, job, trigger);
     for (size_t i = 0; i < comings->change_count; i++) {
         const struct comings_change *change = &comings->changes[i];
-        if (!fits(schedule, job, trigger, change) ||
+        if (!matches_change(schedule, job, trigger, change) ||
             cause_is_known(schedule->causes, job, trigger, &change->cause) ||
-            barred_is(schedule, job, trigger, change->at_ms))
+            barred_check(schedule, job, trigger, change->at_ms))
             continue;
-        if (lately >= EVENT_FATE_PER_HOUR) {
-            tell_capped(schedule, job, trigger);
+        if (recent_count >= EVENT_FATE_PER_HOUR) {
+            log_capped(schedule, job, trigger);
             return;
         }
-        lately += schedule_occur(schedule, job, trigger, &change->cause);
+        recent_count += schedule_fire(schedule, job, trigger, &change->cause);
     }
 }
 
 // --- files ---
 
-void triggers_offer(struct schedule *schedule, struct job *job)
+void triggers_watch_files(struct schedule *schedule, struct job *job)
 {
     if (schedule->self->is_ready && job->row && job->spec.has_event_trigger &&
         has_kind(schedule, job, DEFINITION_FILE) && jobs_runs_on(schedule->jobs, job, &schedule->self->id))
         runner_feed_record(schedule->self, &job->spec.definition_id);
 }
 
-void triggers_seen(struct schedule *schedule, const struct frame *frame)
+void triggers_on_file(struct schedule *schedule, const struct frame *frame)
 {
     for (size_t i = 0; schedule->self->is_ready && i < schedule->jobs->count; i++) {
         struct job *job = schedule->jobs->items[i];
         uint16_t trigger = frame->start.trigger;
-        bool is_meant = job->row && job->spec.has_event_trigger &&
+        bool is_match = job->row && job->spec.has_event_trigger &&
                         hash_equal(&job->spec.definition_id, &frame->start.definition) &&
                         cause_trigger_kind(schedule->causes, job, trigger) == DEFINITION_FILE;
-        if (is_meant && schedule_occur(schedule, job, trigger, &frame->start.cause_record))
+        if (is_match && schedule_fire(schedule, job, trigger, &frame->start.cause_record))
             story_add(schedule->self, job, NULL, REASON_LOG_FILE_CHANGED, frame->file_change);
     }
 }
 
-void triggers_watched(struct schedule *schedule, const struct frame *frame)
+void triggers_on_watch(struct schedule *schedule, const struct frame *frame)
 {
     for (size_t i = 0; i < schedule->jobs->count; i++) {
         struct job *job = schedule->jobs->items[i];
         uint16_t trigger = frame->start.trigger;
-        bool is_meant = job->row && hash_equal(&job->spec.definition_id, &frame->start.definition) &&
+        bool is_match = job->row && hash_equal(&job->spec.definition_id, &frame->start.definition) &&
                         trigger < job->trigger_count;
-        if (!is_meant || !jobs_set_trouble(&job->triggers[trigger], frame->reason))
+        if (!is_match || !jobs_set_warning(&job->triggers[trigger], frame->reason))
             continue;
         const char *what = frame->reason[0] ? frame->reason : REASON_CONST(LOG_WATCH_RECOVERED);
         story_write(schedule->self, job, NULL, what);
@@ -189,19 +189,19 @@ void triggers_watched(struct schedule *schedule, const struct frame *frame)
     }
 }
 
-// --- all kinds ---
+// --- all trigger kinds ---
 
-static void look_at(struct schedule *schedule, struct job *job, uint16_t trigger)
+static void scan_trigger(struct schedule *schedule, struct job *job, uint16_t trigger)
 {
     switch (cause_trigger_kind(schedule->causes, job, trigger)) {
     case DEFINITION_EVENT:
-        event_trigger_look(schedule, job, trigger);
+        event_trigger_scan(schedule, job, trigger);
         return;
     case DEFINITION_MEMBER:
-        look_at_members(schedule, job, trigger);
+        scan_members(schedule, job, trigger);
         return;
     case DEFINITION_NEWS:
-        news_trigger_look(schedule, job, trigger);
+        news_trigger_scan(schedule, job, trigger);
         return;
     case DEFINITION_AFTER:
         dependency_trigger_forget_drops(schedule, &job->triggers[trigger]);
@@ -211,35 +211,35 @@ static void look_at(struct schedule *schedule, struct job *job, uint16_t trigger
     }
 }
 
-void triggers_look(struct schedule *schedule, struct job *job)
+void triggers_scan(struct schedule *schedule, struct job *job)
 {
     if (!schedule->self->is_ready || !job->row || !job->spec.has_event_trigger)
         return;
     if (job->events.awaits_boot)
-        look_at_boot(schedule, job);
-    dependency_trigger_look(schedule, job);
+        scan_boot(schedule, job);
+    dependency_trigger_scan(schedule, job);
     for (uint16_t i = 0; i < job->trigger_count; i++)
-        look_at(schedule, job, i);
+        scan_trigger(schedule, job, i);
 }
 
 void triggers_tick(struct schedule *schedule)
 {
-    struct happenings *happenings = &schedule->causes->happenings;
-    if (!happenings->look_ms || schedule->self->now_ms < happenings->look_ms)
+    struct trigger_check *happenings = &schedule->causes->check;
+    if (!happenings->check_ms || schedule->self->now_ms < happenings->check_ms)
         return;
-    happenings->look_ms = 0;
+    happenings->check_ms = 0;
     for (size_t i = 0; i < schedule->jobs->count; i++)
-        triggers_look(schedule, schedule->jobs->items[i]);
+        triggers_scan(schedule, schedule->jobs->items[i]);
 }
 
-void triggers_take_up(struct schedule *schedule, struct job *job)
+void triggers_recover(struct schedule *schedule, struct job *job)
 {
-    if (job->streak && job->row) // whether it has paused itself is for its owner to say
-        stall_follow(schedule, job);
-    for (size_t i = 0; job->row && i < job->known.count; i++)
-        recovery_of_due(schedule, job, &job->known.items[i]);
+    if (job->streak && job->row) // only the owner evaluates the circuit breaker
+        stall_update(schedule, job);
+    for (size_t i = 0; job->row && i < job->attempts.count; i++)
+        recovery_of_due(schedule, job, &job->attempts.items[i]);
     coalesce_write_verdicts(schedule->runs, job->name);
-    orders_take_up(schedule, job->name);
-    triggers_look(schedule, job);
+    orders_resume(schedule, job->name);
+    triggers_scan(schedule, job);
     ends_offer_again(schedule->causes, job);
 }

@@ -1,24 +1,26 @@
-// triggers.h - jobs that wait for something to happen, and what happens when it does.
+// triggers.h - non-calendar triggers: starts jobs on boots, file changes, member changes, custom events,
+// upstream results and alerts.
 //
-// A calendar trigger has due times that anybody can compute. The others have occurrences: each is named by a
-// `cause`, a hash that every node finds alike (of a signed record, of a boot), and its due time is 0. The
-// owner of the job, or each node for a job that runs on all of them, makes it: schedule_occur claims it and
-// starts it like an order. From there on it is an occurrence like any other: its claim goes to the keepers, a
-// new owner reopens it (schedule/recovery.h), retries follow it, the ledger says what became of it.
+// A calendar trigger has due times that any node can compute. An occurrence of any other trigger has due time
+// 0 and is identified by its `cause`, a hash (of a signed record, or a boot) that all nodes compute alike.
+// The job's owner, or every node for a per-node job, calls schedule_fire to claim and start it like a manual
+// run. From then on it is an ordinary occurrence: its claim is replicated, a new owner recovers it
+// (schedule/recovery.h), it is retried, and the ledger records its outcome.
 //
-//   something happened --> a look, by the owner --> schedule_occur --> claimed, started, settled
-//                              ^    what the ledger knows already is passed over
-//                              |
-//   a new owner, after its take; each second; as soon as something came
+//     trigger event --> scan by the owner --> schedule_fire --> claimed, started, settled
+//                            ^    occurrences already in the ledger are ignored
+//                            |
+//     after a takeover; once per second; as soon as an event arrives
 //
-// Nothing is kept about what was seen to happen but what any owner can find again: events stand in a set that
-// every node has, changes of members are remembered by everybody for ten minutes, the boot id is the
-// machine's. So an owner that dies between a happening and its start costs nothing: the next one looks. What
-// was carried out is known from the ledger, and ledger/known.h keeps it for a day.
+// The scan relies only on state that any owner can find again: custom events are in a replicated set, every
+// node remembers member changes for ten minutes, and the boot id belongs to the machine. If an owner dies
+// between an event and its run, the next owner's scan picks the event up. The ledger shows which events have
+// run, and ledger/known.h keeps that in memory for a day.
 //
-// To add a kind of trigger: name its cause in a room of node/core/cause, which the runner can recompute; give
-// it a look, called from look_at (triggers.c), that calls schedule_occur for whatever is not known yet; let
-// cause_describe fill in what START has to say beyond the cause, and cause_explain what people read.
+// To add a trigger kind: define its cause in a module of node/core/cause, in a way that the runner can
+// recompute. Add a scan function, called from scan_trigger (triggers.c), that calls schedule_fire for each
+// new occurrence. Make cause_describe fill in the additional fields of START, and cause_explain the text for
+// users.
 #ifndef NODE_CORE_TRIGGER_TRIGGERS_H
 #define NODE_CORE_TRIGGER_TRIGGERS_H
 
@@ -26,21 +28,23 @@ struct frame;
 struct job;
 struct schedule;
 
-void triggers_ready(struct schedule *schedule);      // the disk is read and the runner has spoken
-void triggers_tick(struct schedule *schedule);       // after every event
-void triggers_keep_house(struct schedule *schedule); // each second
-void triggers_reset_job(struct job *job);            // for a new incarnation: clears job.events
-// Makes of what happened whatever is not known yet. Each second, and not for all jobs in one step.
-void triggers_look(struct schedule *schedule, struct job *job);
-// This node owns the job, after taking it or whenever an executor may have died: sees to all its due times,
-// orders and whatever happened.
-void triggers_take_up(struct schedule *schedule, struct job *job);
+void triggers_ready(struct schedule *schedule); // called once the database is loaded and the runner is ready
+void triggers_tick(struct schedule *schedule);  // called after every event
+void triggers_finish_boot(struct schedule *schedule); // called once per second
+void triggers_reset_job(struct job *job);             // for a new incarnation: clears job.events
+// Starts runs for the job's trigger events that have none yet. Called once per second, for a batch of jobs
+// per step.
+void triggers_scan(struct schedule *schedule, struct job *job);
+// Recovers an owned job's open due times, run requests and trigger events. Called after a takeover and
+// whenever an executor may have died.
+void triggers_recover(struct schedule *schedule, struct job *job);
 
-// Jobs with file triggers that may run here: the runner watches once it has their definitions.
-void triggers_offer(struct schedule *schedule, struct job *job);
-// The runner saw a file change. It says so again until a START names the token, so nothing is kept here.
-void triggers_seen(struct schedule *schedule, const struct frame *frame);
-// It says whether it can look at what a trigger watches; once each time that changes.
-void triggers_watched(struct schedule *schedule, const struct frame *frame);
+// Sends the runner the definition of a job with file triggers that can run here, so that it starts watching.
+void triggers_watch_files(struct schedule *schedule, struct job *job);
+// Handles a file change reported by the runner. The runner repeats the report until a START names its token,
+// so no state is kept here.
+void triggers_on_file(struct schedule *schedule, const struct frame *frame);
+// Handles the runner's report that watching a trigger's files has failed or recovered.
+void triggers_on_watch(struct schedule *schedule, const struct frame *frame);
 
 #endif

@@ -15,22 +15,22 @@
 #include "node/io/notice.h"
 #include "node/io/socket.h"
 
-enum { NICE = 10 }; // with 19 a machine that jobs keep busy would hardly answer
+enum { NICE = 10 }; // at nice 19, a machine busy with jobs would barely answer HTTP
 
-// A question takes the disk some milliseconds, and a command some to start.
-enum { HUSH_BEFORE_MS = 8, HUSH_AFTER_MS = 2 };
+// Pause window around a due time. A disk query and starting a command each take a few milliseconds.
+enum { PAUSE_BEFORE_MS = 8, PAUSE_AFTER_MS = 2 };
 
 struct annex {
-    struct site site; // with `loop` and `stop`, the thread's while it runs
+    struct site site; // `site`, `loop` and `stop` belong to the HTTP thread while it runs
     uv_loop_t loop;
     uv_async_t stop;
     uv_prepare_t turn;
-    atomic_uint due_ms; // the low bits of the wall time at which a job is due next
+    atomic_uint due_ms; // low bits of the wall time at which the next job is due
     uv_thread_t thread;
     bool is_started;
     struct control_server *server;
-    int handover[2];  // a pipe: numbers of descriptors, for the server
-    uv_poll_t handed; // on the server's loop
+    int handover[2];  // pipe that passes descriptor numbers to the control server
+    uv_poll_t handed; // polls that pipe on the control server's loop
 };
 
 static int connect_to_server(void *context)
@@ -40,7 +40,7 @@ static int connect_to_server(void *context)
     if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) != 0)
         return -errno;
     if (write(annex->handover[1], &ends[1], sizeof ends[1]) != sizeof ends[1])
-        close(ends[1]); // which the other end will hear
+        close(ends[1]); // the caller sees end of file on its end
     return ends[0];
 }
 
@@ -61,17 +61,18 @@ static void close_site(uv_async_t *stop)
     uv_close((uv_handle_t *)&annex->turn, NULL);
 }
 
-// Priority is not enough: clients and the disk's thread keep processors too, for a whole slice each. Once a
-// turn, so that a node on which something is always due still answers.
-static void hush(uv_prepare_t *turn)
+// Sleeps up to 10 ms when a job is about to start, so that HTTP load does not delay it. Low priority is not
+// enough, because clients and the store thread also occupy CPUs. Sleeps once per loop iteration, so a busy
+// node still answers.
+static void pause_before_due(uv_prepare_t *turn)
 {
     struct annex *annex = turn->data;
-    unsigned left_ms = atomic_load(&annex->due_ms) + HUSH_AFTER_MS - (unsigned)clock_wall_ms();
-    if (left_ms <= HUSH_BEFORE_MS + HUSH_AFTER_MS)
+    unsigned left_ms = atomic_load(&annex->due_ms) + PAUSE_AFTER_MS - (unsigned)clock_wall_ms();
+    if (left_ms <= PAUSE_BEFORE_MS + PAUSE_AFTER_MS)
         uv_sleep(left_ms);
 }
 
-void annex_expect(struct annex *annex, int64_t wall_ms)
+void annex_set_next_due(struct annex *annex, int64_t wall_ms)
 {
     if (annex)
         atomic_store(&annex->due_ms, (unsigned)wall_ms);
@@ -80,19 +81,19 @@ void annex_expect(struct annex *annex, int64_t wall_ms)
 static void serve(void *context)
 {
     struct annex *annex = context;
-    (void)setpriority(PRIO_PROCESS, 0, NICE); // in Linux, of this thread alone
+    (void)setpriority(PRIO_PROCESS, 0, NICE); // on Linux this affects only the calling thread
     uv_run(&annex->loop, UV_RUN_DEFAULT);
 }
 
-static void say_where(const struct address *address)
+static void log_address(const struct address *address)
 {
     char text[ADDRESS_TEXT_ROOM];
     address_print(address, text);
-    notice_say(EFFECT_INFO, "serving http://%s; `katydid web --token` prints its token", text);
+    notice_log(EFFECT_INFO, "serving http://%s; `katydid web --token` prints its token", text);
     if (!socket_is_local(address))
-        notice_say(EFFECT_WARNING,
-                   "HTTP is not encrypted: whoever can listen on the way to %s learns the token, and "
-                   "can read all jobs and their output",
+        notice_log(EFFECT_WARNING,
+                   "HTTP is not encrypted: anyone who can intercept traffic to %s can steal the token and "
+                   "read all jobs and their output",
                    text);
 }
 
@@ -104,9 +105,9 @@ struct annex *annex_open(struct control_server *server, const struct address *ad
     *annex =
         (struct annex){.site = {.gate = *gate, .gateway = {.connect = connect_to_server, .context = annex}},
                        .server = server};
-    int result = gate_keep_token(net_directory, annex->site.gate.token);
+    int result = gate_ensure_token(net_directory, annex->site.gate.token);
     if (result || pipe2(annex->handover, O_CLOEXEC | O_NONBLOCK) || uv_loop_init(&annex->loop)) {
-        notice_say(EFFECT_ERROR, "no HTTP: DIR/net/" GATE_TOKEN_FILE ": %s",
+        notice_log(EFFECT_ERROR, "cannot serve HTTP: DIR/net/" GATE_TOKEN_FILE ": %s",
                    strerror(result ? -result : errno));
         free(annex);
         return NULL;
@@ -115,19 +116,20 @@ struct annex *annex_open(struct control_server *server, const struct address *ad
     uv_poll_init(server->loop, &annex->handed, annex->handover[0]);
     uv_prepare_init(&annex->loop, &annex->turn);
     annex->stop.data = annex->handed.data = annex->turn.data = annex;
-    uv_prepare_start(&annex->turn, hush);
+    uv_prepare_start(&annex->turn, pause_before_due);
     result = site_open(&annex->site, &annex->loop, address);
     if (!result) {
-        say_where(&annex->site.http.address);
+        log_address(&annex->site.http.address);
         return annex;
     }
     address_print(address, text);
-    notice_say(EFFECT_ERROR, "no HTTP: %s: %s; choose another with --http", text, uv_strerror(result));
+    notice_log(EFFECT_ERROR, "cannot serve HTTP on %s: %s; choose another address with --http", text,
+               uv_strerror(result));
     annex_close(annex);
     return NULL;
 }
 
-// The thread is no place for signals; it inherits a mask that blocks them all.
+// Starts the HTTP thread with all signals blocked.
 void annex_start(struct annex *annex)
 {
     sigset_t all, before;
@@ -139,7 +141,7 @@ void annex_start(struct annex *annex)
     annex->is_started = uv_thread_create(&annex->thread, serve, annex) == 0;
     pthread_sigmask(SIG_SETMASK, &before, NULL);
     if (!annex->is_started)
-        notice_say(EFFECT_ERROR, "no HTTP: there is no room for another thread");
+        notice_log(EFFECT_ERROR, "cannot serve HTTP: failed to create a thread");
 }
 
 static void annex_free(uv_handle_t *handle)

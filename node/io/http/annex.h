@@ -1,8 +1,8 @@
-// annex.h - the agent's site (site.h), on a thread of the network process that gives way to all others.
+// annex.h - runs the agent's HTTP server (site.h) on a low-priority thread of the network process.
 //
-// The loop that starts jobs never parses a request, writes JSON or waits for a browser. It sees the annex as
-// some guests of its control server: for each question the annex makes a pair of sockets and hands one end
-// over.
+// The main loop, which starts jobs, never parses HTTP, writes JSON or waits for a browser. For each query the
+// HTTP thread creates a socket pair and passes one end to the control server, which treats it as a guest
+// client.
 #ifndef NODE_IO_HTTP_ANNEX_H
 #define NODE_IO_HTTP_ANNEX_H
 
@@ -11,13 +11,14 @@
 
 struct annex;
 
-// Listens, and says so; who connects waits until annex_start. `gate` has no token yet: that is kept in
-// `net_directory`. NULL: it cannot, and has said why.
+// Starts listening and logs the address; connections wait until annex_start. The token is loaded from
+// `net_directory`, not from `gate`. Logs the error and returns NULL on failure.
 struct annex *annex_open(struct control_server *server, const struct address *address,
                          const struct gate *gate, int net_directory);
-// These take NULL as well.
+// The following functions do nothing if `annex` is NULL.
 void annex_start(struct annex *annex);
-void annex_expect(struct annex *annex, int64_t wall_ms); // a job is due then: around that it keeps still
-void annex_close(struct annex *annex); // memory goes when the server's loop has closed the handles
+// Sets the next due time, around which the thread pauses
+void annex_set_next_due(struct annex *annex, int64_t wall_ms);
+void annex_close(struct annex *annex); // memory is freed once the server's loop has closed the handles
 
 #endif

@@ -10,8 +10,8 @@ static const struct asset *find(const char *path)
     return NULL;
 }
 
-// Who names no coding takes any: RFC 9110, 12.5.3.
-static bool takes_gzip(const char *accepted)
+// Returns true if Accept-Encoding allows gzip. An absent header allows any encoding (RFC 9110, 12.5.3).
+static bool accepts_gzip(const char *accepted)
 {
     return !accepted[0] || strstr(accepted, "gzip") || strchr(accepted, '*');
 }
@@ -23,14 +23,14 @@ bool assets_serve(struct http_client *client, const struct http_request *request
         return false;
     if (!asset)
         http_refuse(client, 404,
-                    "this katydid was built without its page; take a package, or build it where npm works. "
-                    "The API is here: /openapi.json");
-    else if (asset->is_packed && !takes_gzip(request->accept_encoding))
-        http_refuse(client, 406, "that file is here as gzip alone; ask with Accept-Encoding: gzip");
+                    "this katydid was built without the web page; install a package, or rebuild with npm "
+                    "available. The API is described at /openapi.json");
+    else if (asset->is_gzipped && !accepts_gzip(request->accept_encoding))
+        http_refuse(client, 406, "this file is only available gzip-compressed; send Accept-Encoding: gzip");
     else
         http_respond(
             client,
-            &(struct http_head){200, asset->type, asset->is_packed ? "Content-Encoding: gzip\r\n" : NULL},
+            &(struct http_head){200, asset->type, asset->is_gzipped ? "Content-Encoding: gzip\r\n" : NULL},
             asset->content);
     return true;
 }

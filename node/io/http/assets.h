@@ -1,7 +1,7 @@
-// assets.h - the files of the page, which are part of the program.
+// assets.h - static files of the web page, embedded in the binary.
 //
-// The build makes them of node/page (tools/cmake/page.cmake), or leaves all of them out; "/" says so then.
-// The large ones are kept as gzip alone, which every browser takes.
+// The build generates them from node/page (tools/cmake/page.cmake). In a build without the page, "/" returns
+// an explanation. Large files are stored only gzip-compressed, which every browser accepts.
 #ifndef NODE_IO_HTTP_ASSETS_H
 #define NODE_IO_HTTP_ASSETS_H
 
@@ -9,13 +9,13 @@
 
 struct asset {
     const char *path, *type;
-    bool is_packed;
+    bool is_gzipped;
     struct bytes content;
 };
 
-extern const struct asset assets_all[]; // up to one without a path
+extern const struct asset assets_all[]; // terminated by an entry with a NULL path
 
-// False: there is no such file, and nothing was answered.
+// Serves the requested file. Returns false, without responding, if there is no such file.
 bool assets_serve(struct http_client *client, const struct http_request *request) WARN_UNUSED;
 
 #endif

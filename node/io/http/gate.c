@@ -19,8 +19,8 @@ void gate_make_token(char ret_token[GATE_TOKEN_ROOM])
     hex_encode(secret, sizeof secret, ret_token);
 }
 
-// Root reads it too, and the folder is the network process's: so no link is followed and nothing is waited
-// for.
+// Root also reads this file, in a directory that the network process controls. The open therefore neither
+// follows symlinks nor blocks.
 int gate_load_token(int net_directory, char ret_token[GATE_TOKEN_ROOM])
 {
     char text[TOKEN_SIZE + 3] = "";
@@ -36,8 +36,8 @@ int gate_load_token(int net_directory, char ret_token[GATE_TOKEN_ROOM])
     return 0;
 }
 
-// One that a power cut has left empty is as good as none.
-int gate_keep_token(int net_directory, char ret_token[GATE_TOKEN_ROOM])
+// An invalid token file, such as one left empty by a power failure, is replaced.
+int gate_ensure_token(int net_directory, char ret_token[GATE_TOKEN_ROOM])
 {
     int result = gate_load_token(net_directory, ret_token);
     if (result != -ENOENT && result != -EBADMSG)
@@ -54,14 +54,14 @@ int gate_keep_token(int net_directory, char ret_token[GATE_TOKEN_ROOM])
 
 bool gate_parse_address(const char *text, struct address *ret)
 {
-    char whole[ADDRESS_TEXT_ROOM];
+    char loopback[ADDRESS_TEXT_ROOM];
     const char *port = text + (text[0] == ':');
     bool is_port = port[0] && !port[strspn(port, "0123456789")] && strlen(port) <= 5;
-    snprintf(whole, sizeof whole, "127.0.0.1:%.5s", port);
-    return address_parse(is_port ? whole : text, GATE_PORT_DEFAULT, ret);
+    snprintf(loopback, sizeof loopback, "127.0.0.1:%.5s", port);
+    return address_parse(is_port ? loopback : text, GATE_PORT_DEFAULT, ret);
 }
 
-static bool is_called(const char *host, const char *name)
+static bool host_matches(const char *host, const char *name)
 {
     size_t size = strlen(name);
     if (strncasecmp(host, name, size) != 0)
@@ -69,16 +69,16 @@ static bool is_called(const char *host, const char *name)
     return !host[size] || (host[size] == ':' && !host[size + 1 + strspn(host + size + 1, "0123456789")]);
 }
 
-static bool is_ours(const struct gate *gate, const char *host)
+static bool is_allowed_host(const struct gate *gate, const char *host)
 {
     struct address address;
-    bool is_named = is_called(host, "localhost") || address_parse(host, GATE_PORT_DEFAULT, &address);
+    bool is_named = host_matches(host, "localhost") || address_parse(host, GATE_PORT_DEFAULT, &address);
     for (size_t i = 0; i < gate->name_count; i++)
-        is_named |= is_called(host, gate->names[i]);
+        is_named |= host_matches(host, gate->names[i]);
     return is_named;
 }
 
-// With https it came through a proxy.
+// Returns true if Origin is absent or matches Host. An https origin is accepted for reverse proxies.
 static bool is_same_origin(const struct http_request *request)
 {
     const char *host = text_starts_with(request->origin, "http://")    ? request->origin + 7
@@ -98,19 +98,18 @@ static bool has_token(const struct gate *gate, const char *authorization)
 bool gate_admit(const struct gate *gate, struct http_client *client, const struct http_request *request,
                 bool needs_token)
 {
-    if (!is_ours(gate, request->host)) {
-        http_refuse(
-            client, 421,
-            "this node does not answer to that name; use its address, or give the agent --http-name NAME");
+    if (!is_allowed_host(gate, request->host)) {
+        http_refuse(client, 421,
+                    "unknown host name; use the node's IP address, or start the agent with --http-name NAME");
     } else if (!is_same_origin(request)) {
-        http_refuse(client, 403, "a page from elsewhere may not ask here");
+        http_refuse(client, 403, "cross-origin requests are not allowed");
     } else if (has_token(gate, request->authorization)) {
         http_trust(client);
         return true;
     } else if (needs_token) {
-        http_refuse(
-            client, 401,
-            "this needs the header `Authorization: Bearer TOKEN`; `katydid web --token` prints an agent's");
+        http_refuse(client, 401,
+                    "the header `Authorization: Bearer TOKEN` is required; `katydid web --token` prints the "
+                    "agent's token");
     } else {
         return true;
     }

@@ -1,8 +1,8 @@
-// gate.h - who may ask over HTTP: the token, and what keeps pages from elsewhere out.
+// gate.h - HTTP authentication (bearer token, RFC 6750) and protection against DNS rebinding and CSRF.
 //
-// A browser sends what any page tells it to. So Host has to be an address, localhost or a name that was
-// given: DNS rebinding needs a name of the attacker's. An Origin has to be that Host. And the token travels
-// in a header, never in a cookie or a URL, so the browser adds it to nothing by itself. RFC 6750.
+// Any web page can make a browser send requests. Host must therefore be an IP address, localhost or a
+// configured name, which defeats DNS rebinding. Origin, if present, must match Host. The token is sent in a
+// header, never in a cookie or URL, so a browser never attaches it automatically.
 #ifndef NODE_IO_HTTP_GATE_H
 #define NODE_IO_HTTP_GATE_H
 
@@ -11,7 +11,7 @@
 #define GATE_TOKEN_FILE "http.token" // in DIR/net
 
 enum {
-    GATE_TOKEN_ROOM = 2 * 24 + 1, // hexadecimal
+    GATE_TOKEN_ROOM = 2 * 24 + 1, // hex digits plus NUL
     GATE_NAME_COUNT_MAX = 4,
     GATE_PORT_DEFAULT = 5280,
 };
@@ -23,15 +23,15 @@ struct gate {
 };
 
 void gate_make_token(char ret_token[GATE_TOKEN_ROOM]);
-// 0 or -errno; -EBADMSG: the file holds no token.
+// Reads the token file. Returns 0, -EBADMSG if the file holds no valid token, or another -errno.
 int gate_load_token(int net_directory, char ret_token[GATE_TOKEN_ROOM]) WARN_UNUSED;
-// The same, but a new one is made and written where there is none.
-int gate_keep_token(int net_directory, char ret_token[GATE_TOKEN_ROOM]) WARN_UNUSED;
+// Like gate_load_token, but generates and saves a new token if the file is missing or invalid.
+int gate_ensure_token(int net_directory, char ret_token[GATE_TOKEN_ROOM]) WARN_UNUSED;
 
-// "5280" and ":5280" are on loopback; else as address_parse.
+// Parses a listen address like address_parse. A bare port ("5280" or ":5280") means loopback.
 bool gate_parse_address(const char *text, struct address *ret) WARN_UNUSED;
 
-// False: the request has been refused.
+// Checks Host, Origin and the token. On failure, sends an error response and returns false.
 bool gate_admit(const struct gate *gate, struct http_client *client, const struct http_request *request,
                 bool needs_token) WARN_UNUSED;
 

@@ -1,45 +1,45 @@
-// gateway.h - asks the agent for clients of HTTP, as one more client of its control socket, and passes on the
-// answer.
+// gateway.h - forwards HTTP requests to the agent's control socket and relays the replies.
 //
-//   gateway_call --> queued --its turn--> asked --+-- ends soon: one response, with the status that fits
-//                                                 '-- grows large, or goes on: 200, and chunks as they come
+//     gateway_call --> queued --> sent --+-- ends quickly: one response with the matching status
+//                                        '-- large or long-running: 200, then chunks as they arrive
 //
-// The agent is spared: it hears GATEWAY_ASKED_COUNT_MAX questions at once and one each GATEWAY_PACE_MS on
-// average. Who asks what is queued already shares that answer, which is thus never older than its request;
-// unless it turns out large: then each gets one of its own, at its own pace. Who holds up others by not
-// reading is sent away. A question keeps its place when its client hangs up, for the disk still works on it.
+// To protect the agent, at most GATEWAY_ACTIVE_COUNT_MAX queries are in flight, and on average one is sent
+// every GATEWAY_PACE_MS. A request identical to a queued one shares its response, which is thus never older
+// than the request. If that response turns out large, each client gets its own query. A client that delays
+// others by not reading is disconnected. A query keeps its slot after its client disconnects, because the
+// store is still working on it.
 #ifndef NODE_IO_HTTP_GATEWAY_H
 #define NODE_IO_HTTP_GATEWAY_H
 
 #include "node/io/http/route.h"
 
 enum {
-    GATEWAY_ASKED_COUNT_MAX = 12,
-    GATEWAY_STREAM_COUNT_MAX = 16, // different ones; any number of clients may listen to a broadcast
+    GATEWAY_ACTIVE_COUNT_MAX = 12,
+    GATEWAY_STREAM_COUNT_MAX = 16, // distinct streams; any number of clients may share a broadcast
     GATEWAY_QUEUED_COUNT_MAX = 256,
-    GATEWAY_QUEUED_SIZE_MAX = 2 * 1024 * 1024, // of their requests
+    GATEWAY_QUEUED_SIZE_MAX = 2 * 1024 * 1024, // total size of the queued requests
     GATEWAY_PACE_MS = 5,
     GATEWAY_BURST_COUNT = 40,
     GATEWAY_SMALL_SIZE =
-        64 * 1024, // of an answer; as much may wait for a client before no more is read for it
-    GATEWAY_BEHIND_SIZE_MAX = 256 * 1024, // of a broadcast
-    GATEWAY_ABANDONED_MS = 5000,          // then it has no place any more: the disk may hang
+        64 * 1024, // size limit of a small response, and of unsent data before reading from the agent pauses
+    GATEWAY_BEHIND_SIZE_MAX = 256 * 1024, // how far a client may lag behind a broadcast
+    GATEWAY_ABANDONED_MS = 5000, // an abandoned query loses its slot after this time, in case the disk hangs
     GATEWAY_HEARTBEAT_MS = 15000,
 };
 
 struct gateway_exchange;
 
 struct gateway {
-    int (*connect)(void *context); // a new connection to the agent, or -errno
+    int (*connect)(void *context); // returns a new connection to the agent, or -errno
     void *context;
     uv_timer_t timer;
-    struct gateway_exchange *exchanges; // owned, the oldest first
-    uint64_t paced_ms;                  // when the questions so far would have been asked at an even pace
+    struct gateway_exchange *exchanges; // owned; oldest first
+    uint64_t paced_ms; // rate limiter: time at which the queries so far would have been sent at an even rate
 };
 
-void gateway_open(struct gateway *gateway, uv_loop_t *loop); // `connect` and `context` are set by the caller
+void gateway_open(struct gateway *gateway, uv_loop_t *loop); // the caller sets `connect` and `context`
 void gateway_close(struct gateway *gateway);
-// Takes the call over, and answers the client.
+// Takes ownership of `call`, forwards it, and responds to the client.
 void gateway_call(struct gateway *gateway, struct http_client *client, struct route_call *call);
 
 #endif

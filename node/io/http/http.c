@@ -9,22 +9,24 @@
 #include "node/io/http/http_status.h"
 #include "node/io/socket.h"
 
-enum { READ_SIZE = 16 * 1024, BACKLOG = 1024, SWEEP_MS = 1000, PARTING_MS = 2000 };
+enum { READ_SIZE = 16 * 1024, BACKLOG = 1024, SWEEP_MS = 1000, LINGER_MS = 2000 };
 
-// libuv before 1.45 accepts for as long as connections come, and meanwhile hears none of them.
-enum { ACCEPT_COUNT_MAX = 16 }; // in one turn of the loop
+// libuv before 1.45 keeps accepting while connections arrive, which starves existing clients.
+enum { ACCEPT_COUNT_MAX = 16 }; // per loop iteration
 
-// Left alone, the kernel keeps megabytes for each who does not read, out of what the fleet's links need too.
-enum { KERNEL_STRANGER_SIZE = 32 * 1024, KERNEL_TRUSTED_SIZE = 192 * 1024 };
+// Socket send buffer sizes. By default the kernel buffers megabytes per stalled client, using memory that
+// peer links also need.
+enum { KERNEL_UNTRUSTED_SIZE = 32 * 1024, KERNEL_TRUSTED_SIZE = 192 * 1024 };
 
-// A page may load what this server has and nothing else; nobody may frame it, or read it from elsewhere.
+// Security headers: the page may load only resources from this server, and other sites may not frame or read
+// it.
 static const char COMMON_LINES[] =
     "Content-Security-Policy: default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; "
     "connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'\r\n"
     "X-Content-Type-Options: nosniff\r\nReferrer-Policy: no-referrer\r\n"
     "Cross-Origin-Resource-Policy: same-origin\r\nCache-Control: no-store\r\n";
 
-enum state { READING, ANSWERING, PARTING };
+enum state { READING, ANSWERING, CLOSING };
 
 struct http_client {
     struct http_client *next;
@@ -35,16 +37,16 @@ struct http_client {
     uv_shutdown_t shutdown;
     llhttp_t parser;
     enum state state;
-    bool is_trusted, is_being_parsed, has_begun, is_in_value, is_whole, stays, is_chunked;
-    uint64_t deadline_ms; // READING and PARTING
-    uint64_t moved_ms;    // when it last took something, or had nothing to take
-    size_t queued_size;   // what libuv had left to write then
-    struct buffer input;  // not parsed yet
-    struct buffer head;   // the target, then names and values; a zero behind each
+    bool is_trusted, is_being_parsed, has_begun, is_in_value, is_complete, keep_alive, is_chunked;
+    uint64_t deadline_ms; // timeout in the states READING and CLOSING
+    uint64_t progress_ms; // last time the client accepted output or had none pending
+    size_t queued_size;   // size of libuv's write queue at the last sweep
+    struct buffer input;  // unparsed input
+    struct buffer head;   // request target, then header names and values, each NUL-terminated
     struct buffer body;
-    size_t head_room, body_room; // its parts of `heads_size` and `bodies_size`
-    struct buffer writing;       // with libuv
-    struct buffer output;        // said meanwhile
+    size_t head_usage, body_usage; // this client's share of `heads_size` and `bodies_size`
+    struct buffer writing;         // output passed to uv_write
+    struct buffer output;          // output queued during that write
 };
 
 static uint64_t now_ms(const struct http_client *client)
@@ -67,24 +69,24 @@ size_t http_unsent_size(const struct http_client *client)
     return client->writing.size + client->output.size;
 }
 
-static void forget_body(struct http_client *client)
+static void free_body(struct http_client *client)
 {
-    client->http->bodies_size -= client->body_room;
-    client->body_room = 0;
+    client->http->bodies_size -= client->body_usage;
+    client->body_usage = 0;
     buffer_deinit(&client->body);
 }
 
-// Counts what is kept of its requests: nothing, where none will be answered.
-static void weigh(struct http_client *client)
+// Updates the accounting of the client's request buffers. Frees them if the connection is closing.
+static void update_usage(struct http_client *client)
 {
-    if (client->state == PARTING || is_dropped(client)) {
+    if (client->state == CLOSING || is_dropped(client)) {
         buffer_deinit(&client->input);
         buffer_deinit(&client->head);
-        forget_body(client);
+        free_body(client);
     }
-    client->http->heads_size -= client->head_room;
-    client->head_room = client->input.capacity + client->head.capacity;
-    client->http->heads_size += client->head_room;
+    client->http->heads_size -= client->head_usage;
+    client->head_usage = client->input.capacity + client->head.capacity;
+    client->http->heads_size += client->head_usage;
 }
 
 static void client_free(uv_handle_t *handle)
@@ -95,7 +97,7 @@ static void client_free(uv_handle_t *handle)
     free(client);
 }
 
-// What it holds goes at once: a thousand may be dropped in one turn of the loop.
+// Frees the buffers immediately, because a thousand clients may be dropped in one loop iteration.
 void http_drop(struct http_client *client)
 {
     struct http_client **link = &client->http->clients;
@@ -110,7 +112,7 @@ void http_drop(struct http_client *client)
     buffer_deinit(&client->writing);
     buffer_deinit(&client->output);
     if (!client->is_being_parsed)
-        weigh(client);
+        update_usage(client);
 }
 
 void http_watch(struct http_client *client, struct http_watcher *watcher)
@@ -127,38 +129,40 @@ void http_trust(struct http_client *client)
 
 // ---- writing ----
 
-static void take_turns(uv_idle_t *idle);
-static void written(uv_write_t *request, int status);
+static void run_deferred(uv_idle_t *idle);
+static void on_written(uv_write_t *request, int status);
 
-// To close at once would answer what it still sends with a reset, which may overtake our last words.
-static void go_on(struct http_client *client)
+// Once all output is written, moves on to the next request or half-closes the connection. A full close could
+// cause a TCP reset that discards the response.
+static void advance(struct http_client *client)
 {
     if (is_dropped(client) || http_unsent_size(client))
         return;
-    client->deadline_ms = now_ms(client) + (client->state == PARTING ? PARTING_MS : HTTP_KEEP_ALIVE_MS);
-    if (client->state == PARTING && uv_shutdown(&client->shutdown, stream_of(client), NULL))
+    client->deadline_ms = now_ms(client) + (client->state == CLOSING ? LINGER_MS : HTTP_KEEP_ALIVE_MS);
+    if (client->state == CLOSING && uv_shutdown(&client->shutdown, stream_of(client), NULL))
         http_drop(client);
     else if (client->state == READING && client->input.size)
-        uv_idle_start(&client->http->again, take_turns);
+        uv_idle_start(&client->http->again, run_deferred);
 }
 
-static bool goes_before(const struct http_client *a, const struct http_client *b)
+static bool evicts_before(const struct http_client *a, const struct http_client *b)
 {
-    return a->is_trusted != b->is_trusted ? b->is_trusted : a->moved_ms <= b->moved_ms;
+    return a->is_trusted != b->is_trusted ? b->is_trusted : a->progress_ms <= b->progress_ms;
 }
 
-// Not the one that holds most: many who each leave a little unread would cost a good reader its answer.
-static void drop_holder(struct http *http, size_t (*held_size)(const struct http_client *client))
+// Evicts the client that has been stalled longest, unauthenticated ones first. Evicting the largest buffer
+// would let many slow readers displace a good one.
+static void evict_client(struct http *http, size_t (*held_size)(const struct http_client *client))
 {
     struct http_client *first = NULL;
     for (struct http_client *client = http->clients; client; client = client->next)
-        if (held_size(client) && (!first || goes_before(client, first)))
+        if (held_size(client) && (!first || evicts_before(client, first)))
             first = client;
     assert(first);
     http_drop(first);
 }
 
-// Mostly the kernel takes it at once, and nothing is kept.
+// Writes pending output. Tries a direct write first, which usually succeeds and needs no buffering.
 static void flush(struct http_client *client)
 {
     if (client->writing.size || !client->output.size || is_dropped(client))
@@ -174,12 +178,13 @@ static void flush(struct http_client *client)
     part.len -= (size_t)MAX_OF(taken, 0);
     client->writing = client->output;
     client->output = (struct buffer){0};
-    client->moved_ms = now_ms(client);
-    if ((taken < 0 && taken != UV_EAGAIN) || uv_write(&client->write, stream_of(client), &part, 1, written))
+    client->progress_ms = now_ms(client);
+    if ((taken < 0 && taken != UV_EAGAIN) ||
+        uv_write(&client->write, stream_of(client), &part, 1, on_written))
         http_drop(client);
 }
 
-static void written(uv_write_t *request, int status)
+static void on_written(uv_write_t *request, int status)
 {
     struct http_client *client = request->handle->data;
     if (status < 0)
@@ -189,12 +194,12 @@ static void written(uv_write_t *request, int status)
     client->http->unsent_size -= client->writing.size;
     buffer_deinit(&client->writing);
     flush(client);
-    go_on(client);
+    advance(client);
     if (client->watcher && !http_unsent_size(client))
         client->watcher->drained(client->watcher);
 }
 
-// Of `output`, what lies behind `size_before` is new.
+// Accounts for the bytes appended to `output` after offset `size_before`, and sends them.
 static void send_output(struct http_client *client, size_t size_before)
 {
     struct http *http = client->http;
@@ -205,27 +210,27 @@ static void send_output(struct http_client *client, size_t size_before)
     http->unsent_size += client->output.size - size_before;
     flush(client);
     while (http->unsent_size > HTTP_UNSENT_SIZE_MAX)
-        drop_holder(http, http_unsent_size);
+        evict_client(http, http_unsent_size);
 }
 
 static void add_head(struct http_client *client, const struct http_head *head)
 {
     struct buffer *out = &client->output;
-    assert(client->state != PARTING);
+    assert(client->state != CLOSING);
     client->state = ANSWERING;
     buffer_add_format(out, "HTTP/1.1 %u %s\r\nContent-Type: %s\r\n", head->status,
                       http_status_phrase(head->status), head->type);
     buffer_add_text(out, COMMON_LINES);
     buffer_add_text(out, head->lines ? head->lines : "");
-    buffer_add_text(out, client->stays ? "" : "Connection: close\r\n");
+    buffer_add_text(out, client->keep_alive ? "" : "Connection: close\r\n");
 }
 
 static void finish(struct http_client *client)
 {
     client->watcher = NULL;
-    client->state = client->stays ? READING : PARTING;
-    client->has_begun = client->is_whole = client->stays = false;
-    go_on(client);
+    client->state = client->keep_alive ? READING : CLOSING;
+    client->has_begun = client->is_complete = client->keep_alive = false;
+    advance(client);
 }
 
 void http_respond(struct http_client *client, const struct http_head *head, struct bytes body)
@@ -293,7 +298,7 @@ static int add_to_head(llhttp_t *parser, const char *data, size_t size, bool is_
         buffer_add_u8(&client->head, 0);
     client->is_in_value = is_value;
     if (client->head.size + size > HTTP_HEAD_SIZE_MAX || memchr(data, 0, size)) {
-        http_refuse(client, 431, "the head of a request may have %d bytes", HTTP_HEAD_SIZE_MAX);
+        http_refuse(client, 431, "the request headers exceed %d bytes", HTTP_HEAD_SIZE_MAX);
         return -1;
     }
     buffer_add(&client->head, data, size);
@@ -313,30 +318,31 @@ static int on_value(llhttp_t *parser, const char *data, size_t size)
 static int on_begin(llhttp_t *parser)
 {
     struct http_client *client = parser->data;
-    client->is_in_value = true; // the target is kept as one
+    client->is_in_value = true; // the request target is stored like a header value
     buffer_clear(&client->head);
     return 0;
 }
 
-static const char *behind(const char *text)
+static const char *next_string(const char *text)
 {
     return text + strlen(text) + 1;
 }
 
-// "": there is none; NULL: there are several.
+// Returns the header's value, "" if it is absent, or NULL if it occurs more than once.
 static const char *find_header(const struct http_client *client, const char *wanted)
 {
     const char *start = (const char *)client->head.data, *end = start + client->head.size, *found = "";
     size_t count = 0;
-    for (const char *name = behind(start); name < end && behind(name) < end; name = behind(behind(name))) {
-        bool is_it = strcasecmp(name, wanted) == 0;
-        found = is_it ? behind(name) : found;
-        count += is_it;
+    for (const char *name = next_string(start); name < end && next_string(name) < end;
+         name = next_string(next_string(name))) {
+        bool matches = strcasecmp(name, wanted) == 0;
+        found = matches ? next_string(name) : found;
+        count += matches;
     }
     return count > 1 ? NULL : found;
 }
 
-// `path` has room for the head.
+// Builds the request view. `path` must hold HTTP_HEAD_SIZE_MAX + 1 bytes.
 static struct http_request request_of(const struct http_client *client, char *path)
 {
     const char *target = (const char *)client->head.data, *encodings = find_header(client, "Accept-Encoding");
@@ -358,12 +364,13 @@ static struct http_request request_of(const struct http_client *client, char *pa
 static void expect_body(struct http_client *client, uint64_t size)
 {
     if (size > (client->is_trusted ? HTTP_BODY_SIZE_MAX : 0)) {
-        http_refuse(client, 413, "a body may have %d bytes; send fewer records at once", HTTP_BODY_SIZE_MAX);
+        http_refuse(client, 413, "the request body is limited to %d bytes; send fewer records at once",
+                    HTTP_BODY_SIZE_MAX);
     } else if (client->http->bodies_size + size > HTTP_BODIES_SIZE_MAX) {
-        http_refuse(client, 429, "too much is being sent to this node at once; try again in a moment");
+        http_refuse(client, 429, "this node is receiving too many uploads; try again in a moment");
     } else {
-        client->body_room = (size_t)size;
-        client->http->bodies_size += client->body_room;
+        client->body_usage = (size_t)size;
+        client->http->bodies_size += client->body_usage;
     }
 }
 
@@ -375,9 +382,10 @@ static int on_head(llhttp_t *parser)
     const struct http_request request = request_of(client, path);
     const char *coding = find_header(client, "Transfer-Encoding");
     if (!request.host || !request.origin || !request.authorization)
-        http_refuse(client, 400, "Host, Origin and Authorization may each be said once");
+        http_refuse(client, 400, "duplicate Host, Origin or Authorization header");
     else if (!coding || coding[0] || parser->flags & F_CHUNKED)
-        http_refuse(client, 411, "a body needs a Content-Length, and no Transfer-Encoding");
+        http_refuse(client, 411,
+                    "a request body requires Content-Length; Transfer-Encoding is not supported");
     else if (!client->http->admit(client->http, client, &request))
         return -1;
     else if (parser->flags & F_CONTENT_LENGTH)
@@ -393,12 +401,13 @@ static int on_body(llhttp_t *parser, const char *data, size_t size)
 }
 
 // Pauses the parser at the end of the request. An Upgrade header is ignored (RFC 9110, section 7.8).
-static int on_whole(llhttp_t *parser)
+static int on_complete(llhttp_t *parser)
 {
     struct http_client *client = parser->data;
-    client->is_whole = true;
+    client->is_complete = true;
     client->is_chunked = parser->http_major == 1 && parser->http_minor >= 1;
-    client->stays = client->is_chunked && llhttp_should_keep_alive(parser) && parser->method != HTTP_CONNECT;
+    client->keep_alive =
+        client->is_chunked && llhttp_should_keep_alive(parser) && parser->method != HTTP_CONNECT;
     return HPE_PAUSED;
 }
 
@@ -409,11 +418,11 @@ static void serve(struct http_client *client)
     client->state = ANSWERING;
     client->http->serve(client->http, client, &request);
     buffer_deinit(&client->head);
-    forget_body(client);
+    free_body(client);
 }
 
-// Resuming the paused parser instead would fail with HPE_PAUSED_UPGRADE after a request with an Upgrade
-// header.
+// Initializes the parser for a new request. Resuming it instead would fail with HPE_PAUSED_UPGRADE after a
+// request with an Upgrade header.
 static void begin_request(struct http_client *client)
 {
     static const llhttp_settings_t SETTINGS = {.on_message_begin = on_begin,
@@ -422,7 +431,7 @@ static void begin_request(struct http_client *client)
                                                .on_header_value = on_value,
                                                .on_headers_complete = on_head,
                                                .on_body = on_body,
-                                               .on_message_complete = on_whole};
+                                               .on_message_complete = on_complete};
     llhttp_init(&client->parser, HTTP_REQUEST, &SETTINGS);
     client->parser.data = client;
     client->deadline_ms = MIN_OF(client->deadline_ms, now_ms(client) + HTTP_REQUEST_MS);
@@ -439,11 +448,11 @@ static void parse(struct http_client *client)
     if (!client->has_begun)
         begin_request(client);
     const llhttp_errno_t error = llhttp_execute(&client->parser, start, input->size);
-    buffer_drop_front(input, client->is_whole ? (size_t)(llhttp_get_error_pos(&client->parser) - start)
-                                              : input->size);
+    buffer_drop_front(input, client->is_complete ? (size_t)(llhttp_get_error_pos(&client->parser) - start)
+                                                 : input->size);
     if (!input->size)
         buffer_deinit(input);
-    if (client->is_whole)
+    if (client->is_complete)
         serve(client);
     else if (client->state == READING && error)
         http_refuse(client, 400,
@@ -451,52 +460,52 @@ static void parse(struct http_client *client)
                     llhttp_get_error_reason(&client->parser));
 }
 
-static size_t head_room_of(const struct http_client *client)
+static size_t head_usage_of(const struct http_client *client)
 {
-    return client->head_room;
+    return client->head_usage;
 }
 
-static void take_input(struct http_client *client)
+static void handle_input(struct http_client *client)
 {
     client->is_being_parsed = true;
     parse(client);
     client->is_being_parsed = false;
-    weigh(client);
+    update_usage(client);
     while (client->http->heads_size > HTTP_HEADS_SIZE_MAX)
-        drop_holder(client->http, head_room_of);
+        evict_client(client->http, head_usage_of);
 }
 
 static void accept_client(struct http *http);
 
-static void take_turns(uv_idle_t *idle)
+static void run_deferred(uv_idle_t *idle)
 {
     struct http *http = idle->data;
     uv_idle_stop(idle);
-    if (http->knock_count > ACCEPT_COUNT_MAX)
+    if (http->accept_count > ACCEPT_COUNT_MAX)
         accept_client(http);
-    http->knock_count = 0;
-    // A client that is dropped meanwhile still knows the next, until the loop frees it.
+    http->accept_count = 0;
+    // The `next` pointer of a client dropped in this loop stays valid until its close callback.
     for (struct http_client *client = http->clients; client; client = client->next)
         if (client->input.size)
-            take_input(client);
+            handle_input(client);
 }
 
-static void give_memory(uv_handle_t *handle, size_t wanted, uv_buf_t *ret_memory)
+static void on_alloc(uv_handle_t *handle, size_t wanted, uv_buf_t *ret_memory)
 {
     struct http_client *client = handle->data;
     (void)wanted;
-    *ret_memory = uv_buf_init(client->http->memory, READ_SIZE);
+    *ret_memory = uv_buf_init(client->http->read_buffer, READ_SIZE);
 }
 
-// Also while it is answered, to notice when it goes. Who asks far ahead of what it has read is sent away.
-static void bytes_read(uv_stream_t *stream, ssize_t size, const uv_buf_t *memory)
+// Reads input, also during a response, to detect a disconnect. Drops a client that pipelines too much.
+static void on_read(uv_stream_t *stream, ssize_t size, const uv_buf_t *memory)
 {
     struct http_client *client = stream->data;
-    if (size < 0 || (client->state != PARTING && client->input.size > HTTP_HEAD_SIZE_MAX)) {
+    if (size < 0 || (client->state != CLOSING && client->input.size > HTTP_HEAD_SIZE_MAX)) {
         http_drop(client);
-    } else if (client->state != PARTING) {
+    } else if (client->state != CLOSING) {
         buffer_add(&client->input, memory->base, (size_t)size);
-        take_input(client);
+        handle_input(client);
     }
 }
 
@@ -506,10 +515,10 @@ static bool is_overdue(struct http_client *client)
 {
     size_t queued_size = uv_stream_get_write_queue_size(stream_of(client));
     if (queued_size != client->queued_size)
-        client->moved_ms = now_ms(client);
+        client->progress_ms = now_ms(client);
     client->queued_size = queued_size;
     if (http_unsent_size(client))
-        return now_ms(client) >= client->moved_ms + HTTP_STALL_MS;
+        return now_ms(client) >= client->progress_ms + HTTP_STALL_MS;
     return client->state != ANSWERING && now_ms(client) >= client->deadline_ms;
 }
 
@@ -523,9 +532,9 @@ static void sweep(uv_timer_t *timer)
         uv_timer_stop(timer);
 }
 
-static void drop_oldest_stranger(struct http *http)
+static void evict_oldest_untrusted(struct http *http)
 {
-    struct http_client *oldest = http->clients; // which is the newcomer
+    struct http_client *oldest = http->clients; // fall back to the client that was just accepted
     for (struct http_client *client = oldest; client; client = client->next)
         oldest = client->is_trusted ? oldest : client;
     http_drop(oldest);
@@ -541,24 +550,25 @@ static void accept_client(struct http *http)
     http->client_count++;
     uv_tcp_init(listener->loop, &client->tcp);
     client->tcp.data = client;
-    if (uv_accept(listener, stream_of(client)) || uv_read_start(stream_of(client), give_memory, bytes_read))
+    if (uv_accept(listener, stream_of(client)) || uv_read_start(stream_of(client), on_alloc, on_read))
         http_drop(client);
     else
         uv_tcp_nodelay(&client->tcp, 1);
     if (http->client_count > http->client_count_max)
-        drop_oldest_stranger(http);
+        evict_oldest_untrusted(http);
     if (!uv_is_active((uv_handle_t *)&http->sweep))
         uv_timer_start(&http->sweep, sweep, SWEEP_MS, SWEEP_MS);
 }
 
-// libuv tells of no other until this one is accepted.
-static void connected(uv_stream_t *listener, int status)
+// Accepts a connection, or defers it to the next loop iteration. libuv reports no further connection until
+// then.
+static void on_connection(uv_stream_t *listener, int status)
 {
     struct http *http = listener->data;
     if (status < 0)
         return;
-    uv_idle_start(&http->again, take_turns);
-    if (++http->knock_count <= ACCEPT_COUNT_MAX)
+    uv_idle_start(&http->again, run_deferred);
+    if (++http->accept_count <= ACCEPT_COUNT_MAX)
         accept_client(http);
 }
 
@@ -569,17 +579,17 @@ int http_open(struct http *http, uv_loop_t *loop, const struct address *address)
     int size = sizeof system;
     (void)getrlimit(RLIMIT_NOFILE, &files);
     http->client_count_max = (size_t)MIN_OF(files.rlim_cur / 4, (rlim_t)HTTP_CLIENT_COUNT_MAX);
-    http->memory = base_alloc(1, READ_SIZE);
+    http->read_buffer = base_alloc(1, READ_SIZE);
     uv_tcp_init(loop, &http->listener);
     uv_timer_init(loop, &http->sweep);
     uv_idle_init(loop, &http->again);
     http->listener.data = http->sweep.data = http->again.data = http;
     socket_from_address(address, &system);
     int result = uv_tcp_bind(&http->listener, (struct sockaddr *)&system, 0);
-    if (!result) // which connections inherit
-        result = uv_send_buffer_size((uv_handle_t *)&http->listener, &(int){KERNEL_STRANGER_SIZE});
+    if (!result) // accepted sockets inherit this buffer size
+        result = uv_send_buffer_size((uv_handle_t *)&http->listener, &(int){KERNEL_UNTRUSTED_SIZE});
     if (!result)
-        result = uv_listen((uv_stream_t *)&http->listener, BACKLOG, connected);
+        result = uv_listen((uv_stream_t *)&http->listener, BACKLOG, on_connection);
     if (!result)
         result = uv_tcp_getsockname(&http->listener, (struct sockaddr *)&system, &size);
     return result || socket_to_address((struct sockaddr *)&system, &http->address) ? result : UV_EINVAL;
@@ -592,6 +602,6 @@ void http_close(struct http *http)
     uv_close((uv_handle_t *)&http->listener, NULL);
     uv_close((uv_handle_t *)&http->sweep, NULL);
     uv_close((uv_handle_t *)&http->again, NULL);
-    free(http->memory);
-    http->memory = NULL;
+    free(http->read_buffer);
+    http->read_buffer = NULL;
 }

@@ -5,7 +5,7 @@
 #ifndef NODE_IO_HTTP_HTTP_STATUS_H
 #define NODE_IO_HTTP_HTTP_STATUS_H
 
-// Returns a static string; "" for any other code, which RFC 9112, section 4, allows.
+// Returns the reason phrase as a static string, or "" for an unknown code (allowed by RFC 9112, section 4).
 const char *http_status_phrase(unsigned status);
 
 #endif

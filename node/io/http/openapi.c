@@ -26,7 +26,8 @@ static json_t *reference(const char *section, const char *name)
     return json_pack("{s:o}", "$ref", json_sprintf("#/components/%s/%s", section, name));
 }
 
-// `kinds` has the bit 1 << kind for each kind of reply that the response may hold.
+// Returns the JSON schema of a response. `kinds` has bit 1 << kind set for each kind of reply that it may
+// contain.
 static json_t *response_schema(uint32_t kinds)
 {
     json_t *replies = json_object();

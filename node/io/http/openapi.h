@@ -1,5 +1,4 @@
-// openapi.h - the description of the API in OpenAPI 3.1, made of the routes and of the schemas of the
-// messages.
+// openapi.h - generates the OpenAPI 3.1 description of the API from the route table and the message schemas.
 #ifndef NODE_IO_HTTP_OPENAPI_H
 #define NODE_IO_HTTP_OPENAPI_H
 

@@ -1,11 +1,11 @@
-// openmetrics.c - meters and standings as Prometheus reads them: OpenMetrics 1.0, or its text format 0.0.4.
+// openmetrics.c - writes node metrics and job status in OpenMetrics 1.0 or the Prometheus text format 0.0.4.
 //
-// These differ in the name of a counter's family, and no text is right in both: `promtool check metrics`
-// reads the old.
+// The two formats name counter families differently, so no text is valid in both. `promtool check metrics`
+// reads the Prometheus format.
 //
-// The samples of a family have to stand together, and replies come by node and by job. So all is kept, in
-// far less room than its text takes, and written piece by piece when the answer has ended. A job is `name`
-// here, because Prometheus has a label `job` of its own. What nobody knows has no sample; it is never 0.
+// The samples of a family must be contiguous, but replies arrive per node and per job. All replies are
+// therefore collected in compact form and written incrementally at the end. The job label is `name`, because
+// Prometheus reserves `job`. An unknown value is omitted, never reported as 0.
 #include "node/io/http/format.h"
 
 #include <inttypes.h>
@@ -16,7 +16,7 @@
 #include "proto/meter.h"
 
 struct node {
-    struct control_meter told; // without what it points to:
+    struct control_meter report; // shallow copy whose pointers are invalid; the fields below hold that data
     char name[NAME_ROOM], version[NAME_ROOM];
     struct meter meter;
 };
@@ -32,11 +32,11 @@ struct exposition {
     size_t node_count, node_capacity;
     struct job *jobs; // owned
     size_t job_count, job_capacity;
-    struct buffer names;   // of the jobs, each with its zero
-    size_t family, sample; // what is written next; a sample is a node or a job
+    struct buffer names;   // job names, each NUL-terminated
+    size_t family, sample; // output position: index of the family, and of the node or job
 };
 
-// --- keeping ---
+// --- collecting replies ---
 
 static struct exposition *exposition_of(struct format_body *body)
 {
@@ -54,45 +54,46 @@ static void exposition_free(void *state)
     free(exposition);
 }
 
-static void keep_node(struct node *node, const struct control_meter *told)
+static void collect_node(struct node *node, const struct control_meter *report)
 {
-    *node = (struct node){.told = *told, .meter.late_sum_ms = told->late_sum_ms};
-    snprintf(node->name, sizeof node->name, "%s", told->node);
-    snprintf(node->version, sizeof node->version, "%s", told->version);
-    for (size_t i = 0; i < told->outcome_count; i++)
-        node->meter.outcomes[meter_reason_index(told->outcomes[i].outcome, told->outcomes[i].reason)] +=
-            told->outcomes[i].count;
-    for (size_t i = 0; i < told->late_bucket_count; i++)
-        node->meter.late_counts[i] = told->late_counts[i];
-    for (size_t i = 0; i < told->traffic_count; i++) {
-        enum meter_class class = meter_class_named(told->traffic[i].name);
-        node->meter.sent_bytes[class] += told->traffic[i].sent_bytes;
-        node->meter.received_bytes[class] += told->traffic[i].received_bytes;
+    *node = (struct node){.report = *report, .meter.late_sum_ms = report->late_sum_ms};
+    snprintf(node->name, sizeof node->name, "%s", report->node);
+    snprintf(node->version, sizeof node->version, "%s", report->version);
+    for (size_t i = 0; i < report->outcome_count; i++)
+        node->meter.outcomes[meter_reason_index(report->outcomes[i].outcome, report->outcomes[i].reason)] +=
+            report->outcomes[i].count;
+    for (size_t i = 0; i < report->late_bucket_count; i++)
+        node->meter.late_counts[i] = report->late_counts[i];
+    for (size_t i = 0; i < report->traffic_count; i++) {
+        enum meter_class class = meter_class_named(report->traffic[i].name);
+        node->meter.sent_bytes[class] += report->traffic[i].sent_bytes;
+        node->meter.received_bytes[class] += report->traffic[i].received_bytes;
     }
 }
 
-// Below `katydid web` the agent is another process, which may tell on for ever.
-static void keep(struct format_body *body, const struct control_reply *reply)
+// Stores a reply. The counts are capped because under `katydid web` the agent is another process, which could
+// send replies forever.
+static void collect_reply(struct format_body *body, const struct control_reply *reply)
 {
     struct exposition *all = exposition_of(body);
-    const struct control_standing *told = &reply->is.standing;
+    const struct control_job_health *report = &reply->is.standing;
     if (reply->kind == CONTROL_REPLY_METER && all->node_count < LIMIT_MEMBER_COUNT_MAX)
-        keep_node(APPEND(all->nodes, all->node_count, all->node_capacity), &reply->is.meter);
+        collect_node(APPEND(all->nodes, all->node_count, all->node_capacity), &reply->is.meter);
     if (reply->kind != CONTROL_REPLY_STANDING || all->job_count == LIMIT_JOB_COUNT_MAX)
         return;
     *APPEND(all->jobs, all->job_count, all->job_capacity) = (struct job){
-        told->last_success_ms, (uint32_t)all->names.size, told->failing, told->known, told->paused};
-    const char *name = name_short_job(told->job);
+        report->last_success_ms, (uint32_t)all->names.size, report->failing, report->known, report->paused};
+    const char *name = name_short_job(report->job);
     buffer_add(&all->names, name, strlen(name) + 1);
 }
 
 // --- samples ---
 
-struct writer { // of the samples of one node or job in one family
+struct writer { // context for writing the samples of one node or job in one family
     struct buffer *out;
     const char *family;
     const char *label, *name;
-    const struct control_meter *told;
+    const struct control_meter *report;
     const struct node *node;
     const struct job *job;
 };
@@ -108,7 +109,7 @@ static void add_label(struct buffer *out, const char *before, const char *label,
     buffer_add_u8(out, '"');
 }
 
-// A sample is begun, gets more labels, and ends with its value.
+// Starts a sample line. The caller adds further labels and then the value.
 static void begin(const struct writer *writer, const char *suffix)
 {
     buffer_add_format(writer->out, "katydid_%s%s", writer->family, suffix);
@@ -156,7 +157,7 @@ static void write_outcomes(const struct writer *writer)
     }
 }
 
-// As OpenMetrics wants a bound: 0.25, 1.0.
+// Formats a histogram bucket bound in canonical OpenMetrics form, such as 0.25 or 1.0.
 static void print_bound(uint32_t bound_ms, char out[NAME_ROOM])
 {
     int size = snprintf(out, NAME_ROOM, "%u.%03u", bound_ms / 1000, bound_ms % 1000);
@@ -191,19 +192,19 @@ static void write_traffic(const struct writer *writer, const uint64_t bytes[METE
 
 static void write_members(const struct writer *writer)
 {
-    labelled(writer, "state", "alive", writer->told->members_alive);
-    labelled(writer, "state", "suspect", writer->told->members_suspect);
-    labelled(writer, "state", "dead", writer->told->members_dead);
+    labelled(writer, "state", "alive", writer->report->members_alive);
+    labelled(writer, "state", "suspect", writer->report->members_suspect);
+    labelled(writer, "state", "dead", writer->report->members_dead);
 }
 
 // --- families ---
 
 enum family {
-    // Of each member.
+    // Reported for every node.
     NODE_UP,
     NODE_ANSWERED,
     NODE_VERSION,
-    // Of each that answered.
+    // Reported for nodes that replied.
     UPTIME,
     TAKES_WORK,
     MEMBERS,
@@ -222,7 +223,7 @@ enum family {
     SENT,
     RECEIVED,
     REJECTED,
-    // Of each job.
+    // Reported for every job.
     JOB_SUCCESS,
     JOB_FAILING,
     JOB_PAUSED,
@@ -233,67 +234,67 @@ enum family {
 static const struct {
     const char *name, *type, *help;
 } FAMILIES[FAMILY_COUNT] = {
-    [NODE_UP] = {"node_up", "gauge", "Whether the node that was scraped takes this one for alive."},
-    [NODE_ANSWERED] = {"node_answered", "gauge", "Whether the node told its metrics; else they are missing."},
+    [NODE_UP] = {"node_up", "gauge", "Whether the scraped node considers this node alive."},
+    [NODE_ANSWERED] = {"node_answered", "gauge", "Whether the node replied; if 0, its other metrics are missing."},
     [NODE_VERSION] = {"node_info", "gauge", "The version of katydid on the node."},
-    [UPTIME] = {"uptime_seconds", "gauge", "For how long the node has counted."},
-    [TAKES_WORK] = {"takes_work", "gauge", "0 while the node is drained, or cannot keep or start anything."},
-    [MEMBERS] = {"members", "gauge", "Nodes as this one sees them, itself among them."},
-    [CLOCK_TRUSTED] = {"clock_trusted", "gauge", "0 while the node leaves the calendar to others."},
-    [CLOCK_OFFSET] = {"clock_offset_seconds", "gauge", "How far the clock is ahead of the middle of the others."},
-    [OWNED] = {"jobs_owned", "gauge", "Jobs whose due times the node decides."},
-    [RUNNING] = {"runs_running", "gauge", "Runs that have begun on the node, frozen ones too."},
-    [WAITING] = {"runs_waiting", "gauge", "Runs that wait for their turn on the node."},
-    [OUTCOMES] = {"outcomes", "counter", "Attempts that ended on the node, and due times that it settled without one."},
-    [LATENESS] = {"lateness_seconds", "histogram", "From when a run was to start, jitter included, until it did."},
-    [TAKEOVERS] = {"takeovers", "counter", "Jobs that the node took over from another."},
-    [STORAGE_OK] = {"storage_ok", "gauge", "0 while the disk is full, or does not keep what is written."},
+    [UPTIME] = {"uptime_seconds", "gauge", "Time since the node's counters started."},
+    [TAKES_WORK] = {"takes_work", "gauge", "0 while the node is drained, or cannot store records or start runs."},
+    [MEMBERS] = {"members", "gauge", "Number of nodes by state as seen by this node, including itself."},
+    [CLOCK_TRUSTED] = {"clock_trusted", "gauge", "0 while the node's clock is not trusted and it schedules no calendar jobs."},
+    [CLOCK_OFFSET] = {"clock_offset_seconds", "gauge", "Offset of the node's clock from the median of the other nodes."},
+    [OWNED] = {"jobs_owned", "gauge", "Number of jobs that the node schedules."},
+    [RUNNING] = {"runs_running", "gauge", "Number of runs in progress on the node, including frozen ones."},
+    [WAITING] = {"runs_waiting", "gauge", "Number of runs queued on the node."},
+    [OUTCOMES] = {"outcomes", "counter", "Attempts finished on the node, plus due times that it resolved without a run."},
+    [LATENESS] = {"lateness_seconds", "histogram", "Delay from a run's planned start time (including jitter) to its actual start."},
+    [TAKEOVERS] = {"takeovers", "counter", "Jobs that the node took over from another node."},
+    [STORAGE_OK] = {"storage_ok", "gauge", "0 while the disk is full or writes are failing."},
     [STORAGE_SIZE] = {"storage_size_bytes", "gauge", "Size of the database."},
-    [STORAGE_LIMIT] = {"storage_limit_bytes", "gauge", "Near this size the oldest output and history are given up."},
-    [DISK_FREE] = {"disk_free_bytes", "gauge", "Room on the file system of the database."},
-    [SENT] = {"sent_bytes", "counter", "Said to other nodes, without headers and handshakes."},
-    [RECEIVED] = {"received_bytes", "counter", "Heard from other nodes, without headers and handshakes."},
-    [REJECTED] = {"rejected", "counter", "Packets and records that the node refused."},
+    [STORAGE_LIMIT] = {"storage_limit_bytes", "gauge", "Database size limit, near which the oldest output and history are deleted."},
+    [DISK_FREE] = {"disk_free_bytes", "gauge", "Free space on the file system of the database."},
+    [SENT] = {"sent_bytes", "counter", "Bytes sent to other nodes, excluding headers and handshakes."},
+    [RECEIVED] = {"received_bytes", "counter", "Bytes received from other nodes, excluding headers and handshakes."},
+    [REJECTED] = {"rejected", "counter", "Packets and records that the node rejected."},
     [JOB_SUCCESS] = {"job_last_success_timestamp_seconds", "gauge",
-                     "When the last run that ended well was due; of a job on each node, the oldest of those."},
+                     "Due time of the last successful run; for a job that runs on every node, the oldest across nodes."},
     [JOB_FAILING] = {"job_failing", "gauge",
-                     "1 from a failure until the next success; of a job on each node, on how many it is so."},
-    [JOB_PAUSED] = {"job_paused", "gauge", "Whether a person has paused the job."},
+                     "1 from a failure until the next success; for a job that runs on every node, the number of failing nodes."},
+    [JOB_PAUSED] = {"job_paused", "gauge", "Whether an operator has paused the job."},
 };
 // clang-format on
 
-static uint64_t gauge_of(enum family family, const struct control_meter *told)
+static uint64_t gauge_of(enum family family, const struct control_meter *report)
 {
     const uint64_t values[FAMILY_COUNT] = {
-        [NODE_UP] = told->state == CONTROL_ALIVE || told->state == CONTROL_SUSPECT,
-        [NODE_ANSWERED] = told->answered,
-        [TAKES_WORK] = told->takes_work,
-        [CLOCK_TRUSTED] = told->clock_trusted,
-        [OWNED] = told->jobs_owned,
-        [RUNNING] = told->running,
-        [WAITING] = told->waiting,
-        [STORAGE_OK] = told->storage == MEMBER_STORAGE_OK,
-        [STORAGE_SIZE] = told->storage_bytes,
-        [STORAGE_LIMIT] = told->storage_max_bytes,
-        [DISK_FREE] = told->disk_free_bytes,
+        [NODE_UP] = report->state == CONTROL_ALIVE || report->state == CONTROL_SUSPECT,
+        [NODE_ANSWERED] = report->answered,
+        [TAKES_WORK] = report->takes_work,
+        [CLOCK_TRUSTED] = report->clock_trusted,
+        [OWNED] = report->jobs_owned,
+        [RUNNING] = report->running,
+        [WAITING] = report->waiting,
+        [STORAGE_OK] = report->storage == MEMBER_STORAGE_OK,
+        [STORAGE_SIZE] = report->storage_bytes,
+        [STORAGE_LIMIT] = report->storage_max_bytes,
+        [DISK_FREE] = report->disk_free_bytes,
     };
     return values[family];
 }
 
 static void write_node(const struct writer *writer, enum family family)
 {
-    const struct control_meter *told = writer->told;
+    const struct control_meter *report = writer->report;
     bool is_of_disk = family >= STORAGE_SIZE && family <= DISK_FREE;
-    if ((family >= UPTIME && !told->answered) || (is_of_disk && !told->storage_max_bytes))
+    if ((family >= UPTIME && !report->answered) || (is_of_disk && !report->storage_max_bytes))
         return;
     if (family == NODE_VERSION)
         labelled(writer, "version", writer->node->version, 1);
     else if (family == UPTIME)
-        seconds(writer, "", false, told->up_ms);
+        seconds(writer, "", false, report->up_ms);
     else if (family == CLOCK_OFFSET)
-        seconds(writer, "", told->clock_offset_ms < 0,
-                told->clock_offset_ms < 0 ? 0 - (uint64_t)told->clock_offset_ms
-                                          : (uint64_t)told->clock_offset_ms);
+        seconds(writer, "", report->clock_offset_ms < 0,
+                report->clock_offset_ms < 0 ? 0 - (uint64_t)report->clock_offset_ms
+                                            : (uint64_t)report->clock_offset_ms);
     else if (family == MEMBERS)
         write_members(writer);
     else if (family == OUTCOMES)
@@ -304,9 +305,9 @@ static void write_node(const struct writer *writer, enum family family)
         write_traffic(writer,
                       family == SENT ? writer->node->meter.sent_bytes : writer->node->meter.received_bytes);
     else if (family == TAKEOVERS || family == REJECTED)
-        number(writer, "_total", family == TAKEOVERS ? told->takeovers : told->rejected);
+        number(writer, "_total", family == TAKEOVERS ? report->takeovers : report->rejected);
     else
-        number(writer, "", gauge_of(family, told));
+        number(writer, "", gauge_of(family, report));
 }
 
 static void write_job(const struct writer *writer, enum family family)
@@ -332,23 +333,23 @@ static void write_sample(const struct exposition *all, struct buffer *out)
         return;
     }
     writer.node = &all->nodes[all->sample];
-    writer.told = &writer.node->told;
+    writer.report = &writer.node->report;
     writer.label = "node";
     writer.name = writer.node->name;
     write_node(&writer, family);
 }
 
-static void write_head(enum family family, bool is_open, struct buffer *out)
+static void write_head(enum family family, bool is_openmetrics, struct buffer *out)
 {
     const char *name = FAMILIES[family].name, *unit = strrchr(name, '_');
-    const char *suffix = !is_open && strcmp(FAMILIES[family].type, "counter") == 0 ? "_total" : "";
+    const char *suffix = !is_openmetrics && strcmp(FAMILIES[family].type, "counter") == 0 ? "_total" : "";
     buffer_add_format(out, "# TYPE katydid_%s%s %s\n", name, suffix, FAMILIES[family].type);
-    if (is_open && unit && (strcmp(unit, "_seconds") == 0 || strcmp(unit, "_bytes") == 0))
+    if (is_openmetrics && unit && (strcmp(unit, "_seconds") == 0 || strcmp(unit, "_bytes") == 0))
         buffer_add_format(out, "# UNIT katydid_%s %s\n", name, unit + 1);
     buffer_add_format(out, "# HELP katydid_%s%s %s\n", name, suffix, FAMILIES[family].help);
 }
 
-static bool write_more(struct format_body *body, bool is_open)
+static bool write_more(struct format_body *body, bool is_openmetrics)
 {
     struct exposition *all = exposition_of(body);
     if (all->family == FAMILY_COUNT) {
@@ -357,7 +358,7 @@ static bool write_more(struct format_body *body, bool is_open)
     }
     const size_t count = all->family >= JOB_SUCCESS ? all->job_count : all->node_count;
     if (!all->sample)
-        write_head((enum family)all->family, is_open, &body->text);
+        write_head((enum family)all->family, is_openmetrics, &body->text);
     if (all->sample < count)
         write_sample(all, &body->text);
     if (++all->sample >= count) {
@@ -367,21 +368,21 @@ static bool write_more(struct format_body *body, bool is_open)
     return true;
 }
 
-static bool write_open(struct format_body *body)
+static bool write_openmetrics(struct format_body *body)
 {
     return write_more(body, true);
 }
 
-static bool write_old(struct format_body *body)
+static bool write_prometheus(struct format_body *body)
 {
     return write_more(body, false);
 }
 
 const struct format format_openmetrics = {.type = FORMAT_OPENMETRICS "; version=1.0.0; charset=utf-8",
-                                          .add = keep,
-                                          .more = write_open,
+                                          .add = collect_reply,
+                                          .more = write_openmetrics,
                                           .free_state = exposition_free};
 const struct format format_prometheus = {.type = "text/plain; version=0.0.4; charset=utf-8",
-                                         .add = keep,
-                                         .more = write_old,
+                                         .add = collect_reply,
+                                         .more = write_prometheus,
                                          .free_state = exposition_free};

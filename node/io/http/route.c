@@ -118,7 +118,7 @@ static const struct route ROUTES[] = {
 };
 // clang-format on
 
-// What /metrics becomes for who accepts it, as Prometheus does.
+// Replaces the /metrics route when the client accepts OpenMetrics, as Prometheus does.
 static const struct route OPENMETRICS = {
     .path = "/metrics", .kind = CONTROL_METRICS, .format = &format_openmetrics};
 
@@ -140,7 +140,7 @@ const char *route_method(const struct route *route)
     return route->kind == CONTROL_PUT ? "POST" : "GET";
 }
 
-struct reading {
+struct parser {
     const struct route *route;
     struct http_client *client;
     struct arena arena;
@@ -150,11 +150,12 @@ struct reading {
     bool is_given[ROUTE_PARAMETER_COUNT_MAX];
 };
 
-// Up to one of `ends`, in the arena, with a zero behind it. A % that begins no byte stands for itself.
+// Percent-decodes `*text` up to a character in `ends` and advances `*text`. The result is in the arena and
+// NUL-terminated. A % without two hex digits is kept literally.
 static struct bytes unescape(const char **text, const char *ends, struct arena *arena)
 {
     const char *at = *text, *end = at + strcspn(at, ends);
-    uint8_t *start = arena_take(arena, (size_t)(end - at) + 1, 1), *out = start;
+    uint8_t *start = arena_alloc(arena, (size_t)(end - at) + 1, 1), *out = start;
     for (; at < end; at++) {
         bool is_byte = *at == '%' && hex_digit(at[1]) >= 0 && hex_digit(at[2]) >= 0;
         *out++ = (uint8_t)(is_byte ? 16 * hex_digit(at[1]) + hex_digit(at[2]) : *at == '+' ? ' ' : *at);
@@ -186,11 +187,11 @@ static bool parse_number(const struct route_parameter *parameter, const char *te
     return count && count <= 18 && !digits[count] && value >= parameter->min && value <= parameter->max;
 }
 
-// `value` is in the arena and zero-terminated. Returns false if it is invalid for the parameter.
-static bool set_parameter(struct reading *reading, const struct route_parameter *parameter,
-                          struct bytes value)
+// Stores `value`, a NUL-terminated string in the arena, in the request. Returns false if it is invalid for
+// the parameter.
+static bool set_parameter(struct parser *parser, const struct route_parameter *parameter, struct bytes value)
 {
-    struct control_request *request = &reading->request;
+    struct control_request *request = &parser->request;
     void *member = (uint8_t *)request + parameter->offset;
     const char *text = (const char *)value.data;
     char namespace_name[NAME_ROOM], name[NAME_ROOM];
@@ -199,12 +200,12 @@ static bool set_parameter(struct reading *reading, const struct route_parameter 
     if (parameter->type == ROUTE_BOOL || parameter->type == ROUTE_INTEGER)
         return parse_number(parameter, text, member);
     if (parameter->type == ROUTE_NAMES) {
-        if (request->name_count == COUNT_OF(reading->names))
+        if (request->name_count == COUNT_OF(parser->names))
             return false;
-        member = &reading->names[request->name_count++];
-        request->names = reading->names;
+        member = &parser->names[request->name_count++];
+        request->names = parser->names;
     } else if (parameter->type == ROUTE_JOB) {
-        char *job = arena_take(&reading->arena, NAME_JOB_ROOM, 1);
+        char *job = arena_alloc(&parser->arena, NAME_JOB_ROOM, 1);
         if (!name_split_job(text, namespace_name, name))
             return false;
         name_join_job(namespace_name, name, job);
@@ -214,38 +215,39 @@ static bool set_parameter(struct reading *reading, const struct route_parameter 
     return true;
 }
 
-static bool take_parameter(struct reading *reading, struct bytes name, struct bytes value)
+static bool parse_parameter(struct parser *parser, struct bytes name, struct bytes value)
 {
-    const struct route_parameter *parameters = reading->route->parameters;
+    const struct route_parameter *parameters = parser->route->parameters;
     if (bytes_equal(name, bytes_of_text("fields"))) {
-        reading->only = (const char *)value.data;
+        parser->only = (const char *)value.data;
         return true;
     }
     for (size_t i = 0; i < ROUTE_PARAMETER_COUNT_MAX && parameters[i].name; i++) {
         if (!bytes_equal(name, bytes_of_text(parameters[i].name)))
             continue;
-        reading->is_given[i] = set_parameter(reading, &parameters[i], value);
-        if (!reading->is_given[i])
-            http_refuse(reading->client, 400, "%s cannot have that value; /openapi.json says which it can",
+        parser->is_given[i] = set_parameter(parser, &parameters[i], value);
+        if (!parser->is_given[i])
+            http_refuse(parser->client, 400, "invalid value for %s; see /openapi.json for the valid values",
                         parameters[i].name);
-        return reading->is_given[i];
+        return parser->is_given[i];
     }
-    http_refuse(reading->client, 400, "%s has no %s; /openapi.json says which parameters it has",
-                reading->route->path, name_is_valid(name) ? (const char *)name.data : "such parameter");
+    http_refuse(parser->client, 400, "%s has no %s; see /openapi.json for its parameters",
+                parser->route->path, name_is_valid(name) ? (const char *)name.data : "such parameter");
     return false;
 }
 
-static bool take_query(struct reading *reading, const char *query)
+static bool parse_query(struct parser *parser, const char *query)
 {
     for (query += strspn(query, "&"); *query; query += strspn(query, "&")) {
-        const struct bytes name = unescape(&query, "=&", &reading->arena);
-        if (!take_parameter(reading, name, unescape(&query, "&", &reading->arena)))
+        const struct bytes name = unescape(&query, "=&", &parser->arena);
+        if (!parse_parameter(parser, name, unescape(&query, "&", &parser->arena)))
             return false;
     }
     for (size_t i = 0; i < ROUTE_PARAMETER_COUNT_MAX; i++) {
-        const struct route_parameter *parameter = &reading->route->parameters[i];
-        if (parameter->is_required && !reading->is_given[i]) {
-            http_refuse(reading->client, 400, "%s needs ?%s=...", reading->route->path, parameter->name);
+        const struct route_parameter *parameter = &parser->route->parameters[i];
+        if (parameter->is_required && !parser->is_given[i]) {
+            http_refuse(parser->client, 400, "%s requires the parameter ?%s=...", parser->route->path,
+                        parameter->name);
             return false;
         }
     }
@@ -255,52 +257,52 @@ static bool take_query(struct reading *reading, const char *query)
 static bool decode_record(const json_t *text, struct arena *arena, struct bytes *ret)
 {
     size_t size = json_string_length(text);
-    uint8_t *data = arena_take(arena, size + 1, 1);
+    uint8_t *data = arena_alloc(arena, size + 1, 1);
     ret->data = data;
     return size &&
            !sodium_base642bin(data, MIN_OF(size, (size_t)LIMIT_RECORD_SIZE_MAX), json_string_value(text),
                               size, NULL, &ret->size, NULL, sodium_base64_VARIANT_ORIGINAL);
 }
 
-static bool take_records(struct reading *reading, struct bytes body)
+static bool parse_records(struct parser *parser, struct bytes body)
 {
     json_t *document =
         body.size ? json_loadb((const char *)body.data, body.size, JSON_REJECT_DUPLICATES, NULL) : NULL;
     const json_t *list = json_object_get(document, "records");
     size_t count = json_array_size(list);
-    bool holds = count && count <= CONTROL_RECORD_COUNT_MAX;
-    struct bytes *records = holds ? arena_take(&reading->arena, count, sizeof *records) : NULL;
-    for (size_t i = 0; holds && i < count; i++)
-        holds = decode_record(json_array_get(list, i), &reading->arena, &records[i]);
+    bool is_valid = count && count <= CONTROL_RECORD_COUNT_MAX;
+    struct bytes *records = is_valid ? arena_alloc(&parser->arena, count, sizeof *records) : NULL;
+    for (size_t i = 0; is_valid && i < count; i++)
+        is_valid = decode_record(json_array_get(list, i), &parser->arena, &records[i]);
     json_decref(document);
-    reading->request.records = records;
-    reading->request.record_count = count;
-    if (!holds)
-        http_refuse(reading->client, 400,
-                    "the body has to be {\"records\":[...]}: 1 to %d signed records in base64",
+    parser->request.records = records;
+    parser->request.record_count = count;
+    if (!is_valid)
+        http_refuse(parser->client, 400,
+                    "the body must be {\"records\":[...]} with 1 to %d signed records in base64",
                     CONTROL_RECORD_COUNT_MAX);
-    return holds;
+    return is_valid;
 }
 
 bool route_read(const struct route *route, struct http_client *client, const struct http_request *request,
                 struct route_call *ret_call)
 {
-    struct reading reading = {
+    struct parser parser = {
         .route = route,
         .client = client,
-        .arena.ceiling = SIZE_MAX, // head and body are bounded
-        .request = {.kind = route->kind, .job = "", .run = "", .follow = route->life == ROUTE_FOLLOWS}};
-    bool holds = take_query(&reading, request->query) &&
-                 (route->kind != CONTROL_PUT || take_records(&reading, request->body));
-    if (holds) {
+        .arena.ceiling = SIZE_MAX, // the HTTP server already limits header and body size
+        .request = {.kind = route->kind, .job = "", .run = "", .follow = route->mode == ROUTE_FOLLOWS}};
+    bool is_valid = parse_query(&parser, request->query) &&
+                    (route->kind != CONTROL_PUT || parse_records(&parser, request->body));
+    if (is_valid) {
         if (route->format == &format_prometheus && strstr(request->accept, FORMAT_OPENMETRICS))
             route = &OPENMETRICS;
         *ret_call =
-            (struct route_call){.route = route, .only = reading.only ? base_copy_text(reading.only) : NULL};
-        control_request_encode(&reading.request, &ret_call->request);
+            (struct route_call){.route = route, .only = parser.only ? base_copy_text(parser.only) : NULL};
+        control_request_encode(&parser.request, &ret_call->request);
     }
-    arena_deinit(&reading.arena);
-    return holds;
+    arena_deinit(&parser.arena);
+    return is_valid;
 }
 
 void route_call_deinit(struct route_call *call)

@@ -1,8 +1,8 @@
-// route.h - the paths of the API: which request of proto/control.h each is, and how a URL becomes it.
+// route.h - the API's route table: maps each URL to a request of proto/control.h.
 //
-// One table serves the requests and their description (openapi.h). A parameter is the field of the request
-// that has its name. Beside them each route takes `fields`: of the replies only these, with commas between
-// them.
+// The same table drives request parsing and the OpenAPI description (openapi.h). A query parameter sets the
+// request field of the same name. Every route also accepts `fields`, a comma-separated list of the keys to
+// include in replies.
 #ifndef NODE_IO_HTTP_ROUTE_H
 #define NODE_IO_HTTP_ROUTE_H
 
@@ -11,10 +11,10 @@
 
 enum { ROUTE_PARAMETER_COUNT_MAX = 10 };
 
-enum route_life {
-    ROUTE_ENDS,      // as soon as all is said
-    ROUTE_FOLLOWS,   // when what it follows does
-    ROUTE_BROADCAST, // never, and tells all its clients the same from the moment they come
+enum route_mode {
+    ROUTE_ENDS,      // the response ends after the last reply
+    ROUTE_FOLLOWS,   // streams until the followed run ends
+    ROUTE_BROADCAST, // endless stream, shared by all clients from the time they connect
 };
 
 enum route_type {
@@ -27,36 +27,37 @@ enum route_type {
 
 struct route_parameter { // sets the member of struct control_request that has the same name
     const char *name, *meaning;
-    size_t offset, size; // of that member
+    size_t offset, size; // location of that member
     enum route_type type;
-    int64_t min, max; // the range of an integer; for the others, `max` is the length in bytes
+    int64_t min, max; // valid range of an integer; for other types, `max` is the length limit in bytes
     bool is_required;
 };
 
 struct route {
     const char *path, *summary;
-    enum control_request_kind
-        kind;         // CONTROL_PUT comes by POST, with {"records":[BASE64,...]}; all others by GET
-    uint32_t replies; // 1 << kind for each kind that it may be answered with
+    enum control_request_kind kind; // CONTROL_PUT uses POST with {"records":[BASE64,...]}; all others use GET
+    uint32_t replies;               // bit 1 << kind is set for each possible kind of reply
     const struct format *format;
-    enum route_life life;
+    enum route_mode mode;
     struct route_parameter parameters[ROUTE_PARAMETER_COUNT_MAX];
 };
 
 struct route_call {
     const struct route *route;
-    struct buffer request; // owned: encoded
-    char *only;            // owned: `fields`; NULL: all
+    struct buffer request; // owned; the encoded control request
+    char *only;            // owned; value of `fields`, or NULL for all fields
 };
 
-const struct route *route_at(size_t index); // NULL behind the last
+const struct route *route_at(size_t index); // returns NULL past the last route
 const struct route *route_find(const char *path);
 const char *route_method(const struct route *route);
 
-// Of one parameter of any query, in an arena without a ceiling. NULL: it is not there, or is no text.
+// Returns the decoded value of query parameter `name`, or NULL if it is absent or not valid text. `arena`
+// must have no size limit.
 const char *route_find_value(const char *query, const char *name, struct arena *arena);
 
-// False: the request has been refused, and there is nothing to give back.
+// Parses an HTTP request into `ret_call`. On error, sends the response and returns false; nothing then needs
+// freeing.
 bool route_read(const struct route *route, struct http_client *client, const struct http_request *request,
                 struct route_call *ret_call) WARN_UNUSED;
 void route_call_deinit(struct route_call *call);

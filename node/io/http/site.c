@@ -6,17 +6,17 @@
 #include "node/io/http/openapi.h"
 #include "proto/text.h"
 
-#define NO_KEY "an agent holds no key of a person; `katydid web` opens a page that signs with yours"
+#define NO_KEY "the agent has no operator key; run `katydid web` to open a page that signs with your key"
 
-static bool is_for_person(const struct http_request *request)
+static bool is_signing_path(const struct http_request *request)
 {
-    return text_starts_with(request->path, SITE_PERSON_PATH);
+    return text_starts_with(request->path, SITE_SIGNING_PATH);
 }
 
 static bool admit(struct http *http, struct http_client *client, const struct http_request *request)
 {
     struct site *site = CONTAINER_OF(http, struct site, http);
-    bool needs_token = is_for_person(request) || route_find(request->path);
+    bool needs_token = is_signing_path(request) || route_find(request->path);
     if (!gate_admit(&site->gate, client, request, needs_token))
         return false;
     if (needs_token)
@@ -31,10 +31,10 @@ static void serve_openapi(struct site *site, struct http_client *client)
     http_respond(client, &(struct http_head){200, "application/json", NULL}, buffer_view(&site->openapi));
 }
 
-// To the question who signs here, "nobody" is an answer and no error.
-static void serve_nobody(struct http_client *client, const struct http_request *request)
+// Handles signing requests on a site without a key. "me" still returns 200, with the reason in the body.
+static void serve_no_key(struct http_client *client, const struct http_request *request)
 {
-    if (strcmp(request->path, SITE_PERSON_PATH "me") == 0)
+    if (strcmp(request->path, SITE_SIGNING_PATH "me") == 0)
         http_respond(client, &(struct http_head){200, "application/json", NULL},
                      bytes_of_text("{\"is_agent\":true,\"problem\":\"" NO_KEY "\"}\n"));
     else
@@ -47,18 +47,18 @@ static void serve(struct http *http, struct http_client *client, const struct ht
     const struct route *route = route_find(request->path);
     const char *method = route ? route_method(route) : "GET";
     struct route_call call;
-    if (is_for_person(request) && site->serve_person)
-        site->serve_person(site, client, request);
-    else if (is_for_person(request))
-        serve_nobody(client, request);
+    if (is_signing_path(request) && site->serve_signing)
+        site->serve_signing(site, client, request);
+    else if (is_signing_path(request))
+        serve_no_key(client, request);
     else if (strcmp(request->method, method) != 0)
-        http_refuse(client, 405, "that is asked with %s", method);
+        http_refuse(client, 405, "method not allowed; use %s", method);
     else if (route && route_read(route, client, request, &call))
         gateway_call(&site->gateway, client, &call);
     else if (!route && strcmp(request->path, "/openapi.json") == 0)
         serve_openapi(site, client);
     else if (!route && !assets_serve(client, request))
-        http_refuse(client, 404, "there is nothing at that path; /openapi.json says what there is");
+        http_refuse(client, 404, "no such path; see /openapi.json for the available paths");
 }
 
 int site_open(struct site *site, uv_loop_t *loop, const struct address *address)

@@ -10,7 +10,7 @@
 #include "proto/ledger.h"
 
 json_t *document_text(const char *text);         // invalid UTF-8 is replaced by U+FFFD
-json_t *document_bytes(struct bytes text);       // the same for arbitrary bytes
+json_t *document_bytes(struct bytes text);       // like document_text, for arbitrary bytes
 json_t *document_text_or_null(const char *text); // null for NULL and ""
 json_t *document_time(int64_t at_ms);            // null for 0
 json_t *document_hex(const void *id, size_t size);

@@ -94,7 +94,7 @@ static void describe_state(struct object out, const struct control_job *job)
     object_time(last, "due", job->last_due_ms);
     object_outcome(last, "outcome", job->last_status);
     object_reason(out, "problem", job->problem);
-    object_bool(out, "needs_attention", job->needs_person);
+    object_bool(out, "needs_attention", job->needs_attention);
     object_count(out, "conflict_count", job->conflict_total);
     if (object_is_requested(out, "signed_definition"))
         object_base64(out, "signed_definition", job->definition);

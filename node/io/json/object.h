@@ -11,8 +11,8 @@
 #include "proto/resources.h"
 
 struct object {
-    json_t *json;     // borrowed: receives the keys. NULL: they are discarded
-    const char *only; // comma-separated keys to write; NULL: all
+    json_t *json;     // borrowed; receives the keys, or NULL to discard them
+    const char *only; // comma-separated keys to write, or NULL for all keys
     bool is_schema;
 };
 
@@ -40,7 +40,7 @@ void object_count_if(struct object out, const char *key, bool is_known, uint64_t
 void object_integer_if(struct object out, const char *key, bool is_known, int64_t value);
 void object_text(struct object out, const char *key, const char *text);
 void object_text_or_null(struct object out, const char *key, const char *text); // null for NULL and ""
-void object_bytes(struct object out, const char *key, struct bytes text);       // as text
+void object_bytes(struct object out, const char *key, struct bytes text); // writes the bytes as a string
 void object_base64(struct object out, const char *key, struct bytes data);
 void object_job(struct object out, const char *key, const char *job); // without "main/"; null for ""
 void object_time(struct object out, const char *key, int64_t at_ms);  // null for 0
@@ -56,7 +56,8 @@ void object_resources(struct object out, const char *key, const struct resources
 
 // Arrays, by the type of their items.
 void object_texts(struct object out, const char *key, const char *const *texts, size_t count);
-void object_reasons(struct object out, const char *key, const char *const *packed, size_t count); // English
+// Writes the English text of each reason
+void object_reasons(struct object out, const char *key, const char *const *packed, size_t count);
 void object_jobs(struct object out, const char *key, const char *const *jobs, size_t count);
 void object_times(struct object out, const char *key, const int64_t *times_ms, size_t count);
 void object_counts(struct object out, const char *key, const uint64_t *values, size_t count);

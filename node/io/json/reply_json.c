@@ -44,7 +44,7 @@ static void describe_status(struct object out, const void *item)
     object_bool(out, "takes_work", status->takes_work);
     object_bool(out, "drained", status->drained);
     object_bool(out, "isolated", status->isolated);
-    object_bool(out, "is_clone", status->is_copy);
+    object_bool(out, "is_clone", status->is_clone);
     object_bool(out, "clock_trusted", status->clock_trusted);
     object_reason(out, "clock_reason", status->clock_reason);
     object_count_if(out, "clock_error_ms", status->clock_error_ms, status->clock_error_ms);
@@ -83,8 +83,8 @@ static void describe_member(struct object out, const void *item)
     object_text(out, "version", member->version);
     object_count(out, "generation", member->generation);
     object_count(out, "silent_ms", member->silent_ms);
-    object_text_or_null(out, "clone_address", member->copy_address);
-    object_bool(out, "tcp_only", member->only_streams);
+    object_text_or_null(out, "clone_address", member->clone_address);
+    object_bool(out, "tcp_only", member->is_tcp_only);
     object_bool(out, "missing_time_zones", member->lacks_zones);
 }
 
@@ -206,7 +206,7 @@ static void describe_owner(struct object out, const void *item)
     object_job(out, "job", owner->job);
     object_text_or_null(out, "owner", owner->owner);
     object_texts(out, "keepers", owner->keepers, owner->keeper_count);
-    object_bool(out, "per_node", owner->is_each);
+    object_bool(out, "per_node", owner->is_per_node);
 }
 
 static void describe_tally(struct object out, const void *item)
@@ -236,7 +236,7 @@ static void describe_queue(struct object out, const void *item)
 
 static void describe_turn(struct object out, const void *item)
 {
-    const struct control_turn *turn = item;
+    const struct control_queue_entry *turn = item;
     bool is_behind = turn->behind && turn->behind[0], has_group = turn->group[0];
     object_id(out, "run", &turn->run, sizeof turn->run);
     object_job(out, "job", turn->job);
@@ -310,7 +310,7 @@ static void describe_meter(struct object out, const void *item)
 
 static void describe_standing(struct object out, const void *item)
 {
-    const struct control_standing *standing = item;
+    const struct control_job_health *standing = item;
     object_job(out, "job", standing->job);
     object_bool(out, "paused", standing->paused);
     object_bool(out, "known", standing->known);
@@ -320,7 +320,7 @@ static void describe_standing(struct object out, const void *item)
     object_outcome(out, "last_failure_outcome", standing->last_failure);
 }
 
-// ---- the rest ----
+// ---- other replies ----
 
 static void describe_record(struct object out, const void *item)
 {
@@ -339,7 +339,7 @@ static void describe_watch(struct object out, const void *item)
 {
     const struct control_watch *watch = item;
     object_time(out, "time", watch->wall_ms);
-    object_count(out, "left_out_count", watch->left_out_count);
+    object_count(out, "left_out_count", watch->dropped_count);
 }
 
 static void describe_end(struct object out, const void *item)
@@ -396,7 +396,7 @@ json_t *reply_json_run(const struct control_run *run)
     return object_build(describe_run, run, NULL);
 }
 
-json_t *reply_json_turn(const struct control_turn *turn)
+json_t *reply_json_turn(const struct control_queue_entry *turn)
 {
     return turn ? object_build(describe_turn, turn, NULL) : json_null();
 }
@@ -419,7 +419,7 @@ bool reply_json_nest(json_t *parent, enum control_reply_kind parent_kind, const 
     if (!key)
         return false;
     json_t *array = json_object_get(parent, key), *more = json_object_get(parent, "more");
-    if (array) // else `only` leaves it out
+    if (array) // the array is missing if `only` filtered it out
         json_array_append_new(array, reply_json(child, only));
     if (json_integer_value(more) > 0)
         json_integer_set(more, json_integer_value(more) - 1);

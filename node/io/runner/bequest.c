@@ -4,15 +4,15 @@
 
 #include "proto/wire.h"
 
-enum part { PART_AGENT = 1, PART_HOUSE, PART_DYING, PART_RUN, PART_WATCH, PART_NEWS };
+enum part { PART_AGENT = 1, PART_SHARED, PART_DYING, PART_RUN, PART_WATCH, PART_CHANGE };
 
-// ---- the parts, each for both directions ----
+// ---- sections: each function both encodes and decodes ----
 
-static void text(struct wire *wire, char *member, size_t room)
+static void text(struct wire *wire, char *member, size_t capacity)
 {
     uint16_t size = wire->out ? (uint16_t)strlen(member) : 0;
     WIRE_NUMBER(wire, size, 2);
-    wire_check(wire, size < room);
+    wire_check(wire, size < capacity);
     if (!wire->failed)
         wire_bytes(wire, member, size);
 }
@@ -28,7 +28,7 @@ static void frame(struct wire *wire, struct frame *member)
         wire_bytes(wire, encoded.data, encoded.size);
     else
         wire_check(wire, frame_decode(reader_bytes(&wire->reader, size), member) == 0);
-    // What its processes have taken so far is in no STARTED.
+    // A STARTED frame does not encode the resource usage so far, so it is added here.
     WIRE_NUMBER(wire, member->user_ms, 8);
     WIRE_NUMBER(wire, member->system_ms, 8);
     WIRE_NUMBER(wire, member->memory_bytes, 8);
@@ -37,7 +37,7 @@ static void frame(struct wire *wire, struct frame *member)
     text(wire, member->reason, sizeof member->reason);
 }
 
-static void cage(struct wire *wire, struct cage *member)
+static void limits(struct wire *wire, struct cage *member)
 {
     WIRE_NUMBER(wire, member->cgroup, 8);
     WIRE_NUMBER(wire, member->memory, 1);
@@ -58,21 +58,21 @@ static void agent_part(struct wire *wire, const struct bequest *bequest)
     WIRE_NUMBER(wire, bequest->dir->network_user, 4);
     WIRE_NUMBER(wire, bequest->dir->network_group, 4);
     WIRE_NUMBER(wire, *bequest->control, 4);
-    WIRE_NUMBER(wire, *bequest->asker, 4);
+    WIRE_NUMBER(wire, *bequest->requester, 4);
 }
 
-static void house_part(struct wire *wire, struct cage_house *house)
+static void shared_part(struct wire *wire, struct cage_shared *shared)
 {
-    struct cgroup_tree *tree = &house->tree;
+    struct cgroup_tree *tree = &shared->tree;
     text(wire, tree->own, sizeof tree->own);
     text(wire, tree->prefix, sizeof tree->prefix);
     wire_bool(wire, &tree->has_memory);
     wire_bool(wire, &tree->has_cpu);
     wire_bool(wire, &tree->has_pids);
-    wire_bool(wire, &tree->has_stepped_aside);
+    wire_bool(wire, &tree->is_in_leaf);
     WIRE_NUMBER(wire, tree->last_number, 8);
-    WIRE_NUMBER(wire, house->warden.pid, 4);
-    WIRE_NUMBER(wire, house->warden.pipe, 4);
+    WIRE_NUMBER(wire, shared->cleanup.pid, 4);
+    WIRE_NUMBER(wire, shared->cleanup.pipe, 4);
 }
 
 static void run_part(struct wire *wire, struct processes_run *run)
@@ -86,13 +86,13 @@ static void run_part(struct wire *wire, struct processes_run *run)
     WIRE_NUMBER(wire, run->output, 4);
     WIRE_NUMBER(wire, run->errors, 4);
     for (size_t i = 0; i < 2; i++) {
-        WIRE_NUMBER(wire, run->lifeline.ends[i], 4);
-        WIRE_NUMBER(wire, run->taken[i], 8);
+        WIRE_NUMBER(wire, run->parent_death.ends[i], 4);
+        WIRE_NUMBER(wire, run->consumed[i], 8);
     }
     WIRE_NUMBER(wire, run->grace_ms, 8);
     WIRE_NUMBER(wire, run->deadline_ms, 8);
     frame(wire, &run->frame);
-    cage(wire, &run->cage);
+    limits(wire, &run->limits);
     wire_bool(wire, &run->has_success_codes);
     WIRE_BYTES(wire, run->success_codes.bits);
     wire_bool(wire, &run->keeps_background);
@@ -105,24 +105,24 @@ static void watch_part(struct wire *wire, struct watches_item *item)
     WIRE_NUMBER(wire, item->pid, 4);
     WIRE_NUMBER(wire, item->output, 4);
     WIRE_NUMBER(wire, item->started_ms, 8);
-    wire_bool(wire, &item->is_told);
-    text(wire, item->trouble, sizeof item->trouble);
+    wire_bool(wire, &item->is_reported);
+    text(wire, item->error, sizeof item->error);
 }
 
-static void news_part(struct wire *wire, struct watches_news *news)
+static void change_part(struct wire *wire, struct watches_change *change)
 {
-    WIRE_BYTES(wire, news->token.b);
-    WIRE_BYTES(wire, news->definition.b);
-    WIRE_NUMBER(wire, news->trigger, 2);
-    WIRE_NUMBER(wire, news->wall_ms, 8);
-    WIRE_NUMBER(wire, news->seen_ms, 8);
-    WIRE_NUMBER(wire, news->told_ms, 8);
-    wire_bytes(wire, &news->report, sizeof news->report);
+    WIRE_BYTES(wire, change->token.b);
+    WIRE_BYTES(wire, change->definition.b);
+    WIRE_NUMBER(wire, change->trigger, 2);
+    WIRE_NUMBER(wire, change->wall_ms, 8);
+    WIRE_NUMBER(wire, change->seen_ms, 8);
+    WIRE_NUMBER(wire, change->sent_ms, 8);
+    wire_bytes(wire, &change->report, sizeof change->report);
 }
 
 // ---- writing ----
 
-// Puts in front of what was written since `begin` how long it is.
+// Fills in the size field of the section that starts at `begin`.
 static void close_part(struct wire *wire, size_t begin)
 {
     bytes_store(wire->out->size - begin, wire->out->data + begin - 4, 4);
@@ -146,20 +146,20 @@ void bequest_encode(const struct bequest *bequest, struct buffer *out)
 {
     struct wire writing = wire_writing(out), *wire = &writing;
     struct processes *processes = bequest->processes;
-    struct watches *watches = bequest->watches;
-    buffer_add_u32(out, BEQUEST_FORM_NEWEST);
+    struct watches *watches = bequest->watchers;
+    buffer_add_u32(out, BEQUEST_FORMAT_MAX);
     ADD_PART(wire, PART_AGENT, agent_part(wire, bequest));
-    ADD_PART(wire, PART_HOUSE, house_part(wire, &processes->house));
-    for (size_t i = 0; i < processes->house.tree.dying_count; i++)
-        ADD_PART(wire, PART_DYING, buffer_add_u64(out, processes->house.tree.dying[i]));
+    ADD_PART(wire, PART_SHARED, shared_part(wire, &processes->shared));
+    for (size_t i = 0; i < processes->shared.tree.dying_count; i++)
+        ADD_PART(wire, PART_DYING, buffer_add_u64(out, processes->shared.tree.dying[i]));
     for (size_t i = 0; i < processes->count; i++) {
         assert(!processes->items[i]->starting && !processes->items[i]->is_frozen);
         ADD_PART(wire, PART_RUN, run_part(wire, processes->items[i]));
     }
     for (size_t i = 0; i < watches->count; i++)
         ADD_PART(wire, PART_WATCH, watch_part(wire, &watches->items[i]));
-    for (size_t i = 0; i < watches->news_count; i++)
-        ADD_PART(wire, PART_NEWS, news_part(wire, &watches->news[i]));
+    for (size_t i = 0; i < watches->change_count; i++)
+        ADD_PART(wire, PART_CHANGE, change_part(wire, &watches->changes[i]));
 }
 
 // ---- reading ----
@@ -180,39 +180,39 @@ static void read_watch(struct wire *wire, struct watches *watches)
         watches_adopt(watches, &item);
 }
 
-static void read_news(struct wire *wire, struct watches *watches)
+static void read_change(struct wire *wire, struct watches *watches)
 {
-    struct watches_news news = {0};
-    news_part(wire, &news);
-    if (watch_report_is_valid(&news.report))
-        *APPEND(watches->news, watches->news_count, watches->news_capacity) = news;
+    struct watches_change change = {0};
+    change_part(wire, &change);
+    if (watch_report_is_valid(&change.report))
+        *APPEND(watches->changes, watches->change_count, watches->change_capacity) = change;
 }
 
 static bool read_part(uint8_t kind, struct bytes members, const struct bequest *bequest)
 {
     struct wire wire = wire_reading(members);
-    struct cage_house *house = &bequest->processes->house;
+    struct cage_shared *shared = &bequest->processes->shared;
     if (kind == PART_AGENT)
         agent_part(&wire, bequest);
-    else if (kind == PART_HOUSE)
-        house_part(&wire, house);
+    else if (kind == PART_SHARED)
+        shared_part(&wire, shared);
     else if (kind == PART_DYING)
-        *APPEND(house->tree.dying, house->tree.dying_count, house->tree.dying_capacity) =
+        *APPEND(shared->tree.dying, shared->tree.dying_count, shared->tree.dying_capacity) =
             reader_u64(&wire.reader);
     else if (kind == PART_RUN)
         read_run(&wire, bequest->processes);
     else if (kind == PART_WATCH)
-        read_watch(&wire, bequest->watches);
-    else if (kind == PART_NEWS)
-        read_news(&wire, bequest->watches);
+        read_watch(&wire, bequest->watchers);
+    else if (kind == PART_CHANGE)
+        read_change(&wire, bequest->watchers);
     return !wire.failed;
 }
 
 bool bequest_decode(struct bytes input, const struct bequest *bequest)
 {
     struct reader reader = reader_of(input);
-    uint32_t form = reader_u32(&reader);
-    bool is_good = form >= BEQUEST_FORM_OLDEST && form <= BEQUEST_FORM_NEWEST;
+    uint32_t format = reader_u32(&reader);
+    bool is_good = format >= BEQUEST_FORMAT_MIN && format <= BEQUEST_FORMAT_MAX;
     while (is_good && reader.rest.size) {
         uint8_t kind = reader_u8(&reader);
         struct bytes members = reader_bytes(&reader, reader_u32(&reader));
@@ -223,7 +223,7 @@ bool bequest_decode(struct bytes input, const struct bequest *bequest)
 
 // ---- descriptors ----
 
-// 0 is what a zeroed one has in place of none.
+// Sets or clears FD_CLOEXEC on each descriptor. Skips 0, which means "none" in a zeroed struct.
 static void keep_open(const int *descriptors, size_t count, bool keeps)
 {
     for (size_t i = 0; i < count; i++)
@@ -239,14 +239,14 @@ void bequest_keep_open(const struct bequest *bequest, bool keeps)
                        dir->net,
                        dir->lock,
                        *bequest->control,
-                       *bequest->asker,
-                       bequest->processes->house.warden.pipe};
+                       *bequest->requester,
+                       bequest->processes->shared.cleanup.pipe};
     keep_open(own, COUNT_OF(own), keeps);
     for (size_t i = 0; i < bequest->processes->count; i++) {
         const struct processes_run *run = bequest->processes->items[i];
-        const int ends[] = {run->output, run->errors, run->lifeline.ends[0], run->lifeline.ends[1]};
+        const int ends[] = {run->output, run->errors, run->parent_death.ends[0], run->parent_death.ends[1]};
         keep_open(ends, COUNT_OF(ends), keeps);
     }
-    for (size_t i = 0; i < bequest->watches->count; i++)
-        keep_open(&bequest->watches->items[i].output, 1, keeps);
+    for (size_t i = 0; i < bequest->watchers->count; i++)
+        keep_open(&bequest->watchers->items[i].output, 1, keeps);
 }

@@ -1,10 +1,11 @@
-// bequest.h - what a runner leaves to the program that takes its place in the same process (succession.h).
+// bequest.h - upgrade state: what the runner passes to the new executable in a hot upgrade (succession.h).
 //
-// It is what no file has: descriptors, and what is known of runs, cgroups and watched files. A row of parts,
-// each {kind u8, size u32, members}. Versions get along by two rules: a new member goes at the end of its
-// part, where an older reader ignores it and a newer one finds zeroes; a new part gets a new kind, and is
-// skipped by who does not know it. Any other change, also of proto/frame.h, of watch_report.h or of the files
-// in DIR/runner, is a new form; the version that brings it still reads and writes the one before.
+// It holds the state that is not on disk: file descriptors, runs, cgroups and file watchers. The encoding is
+// a sequence of sections, each {kind u8, size u32, fields}. Two rules keep versions compatible. A new field
+// goes at the end of its section, where an older reader ignores it and a newer reader sees zeroes if it is
+// absent. A new section gets a new kind, which older readers skip. Any other change, including one to
+// proto/frame.h, watch_report.h or the files in DIR/runner, needs a new format version, and the release that
+// introduces it must still read and write the previous one.
 #ifndef NODE_IO_RUNNER_BEQUEST_H
 #define NODE_IO_RUNNER_BEQUEST_H
 
@@ -13,23 +14,24 @@
 #include "node/io/runner/watches.h"
 
 enum {
-    BEQUEST_FORM_OLDEST = 1, // that this build reads and writes
-    BEQUEST_FORM_NEWEST = 1,
+    BEQUEST_FORMAT_MIN = 1, // oldest format version that this build reads and writes
+    BEQUEST_FORMAT_MAX = 1,
 };
 
 struct bequest { // all borrowed
     struct agent_dir *dir;
-    int *control; // DIR/control, listening
-    int *asker;   // who waits to hear how it went
+    int *control;   // listening socket DIR/control
+    int *requester; // connection of the client that waits for the upgrade result
     struct processes *processes;
-    struct watches *watches;
+    struct watches *watchers;
 };
 
-// No run may be frozen, or still being started.
+// Serializes the upgrade state. No run may be frozen or still starting.
 void bequest_encode(const struct bequest *bequest, struct buffer *out);
-// Fills in what `bequest` points to, which holds nothing yet. False: it is cut short, or of another form.
+// Restores the upgrade state into the empty objects that `bequest` points to. Returns false if the input is
+// truncated or has an unsupported format version.
 bool bequest_decode(struct bytes input, const struct bequest *bequest) WARN_UNUSED;
-// Whether its descriptors stay open in an exec.
+// Sets whether the file descriptors in the upgrade state stay open across exec.
 void bequest_keep_open(const struct bequest *bequest, bool keeps);
 
 #endif

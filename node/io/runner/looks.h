@@ -1,10 +1,11 @@
-// looks.h - what would keep a job from starting here, for whoever has just defined it on another machine.
+// looks.h - preflight checks: reports what would prevent a newly defined job from starting on this node.
 //
-//   FRAME_LOOK --> may it run here at all? --> a rehearsal (exec/spawn.h) --> FRAME_LOOK
+//     FRAME_PREFLIGHT --> is the job authorized here? --> dry run (exec/spawn.h) --> FRAME_PREFLIGHT
 //
-// Any member can ask, so the question names nothing but a definition: one that an operator signed, that is in
-// force and meant for this node. Its files are looked at with the rights of its user, and nothing is
-// executed. So nobody learns more than its first run would tell. What is asked too often finds nothing.
+// Any node can request a check, so a request names only a definition, which must be operator-signed, current
+// and targeted at this node. Files are examined with the permissions of the job's user and nothing is
+// executed, so the reply reveals no more than the first run would. Requests over the rate limit get an empty
+// reply.
 #ifndef NODE_IO_RUNNER_LOOKS_H
 #define NODE_IO_RUNNER_LOOKS_H
 
@@ -13,30 +14,31 @@
 #include "node/io/runner/sandbox/child.h"
 
 enum {
-    LOOKS_COUNT_MAX = 4,      // at a time
-    LOOKS_PER_BEAT_MAX = 100, // begun
-    LOOKS_LIMIT_MS = 2000,    // who asked waits no longer
+    LOOKS_COUNT_MAX = 4,      // concurrent checks
+    LOOKS_PER_BEAT_MAX = 100, // checks started per heartbeat
+    LOOKS_LIMIT_MS = 2000,    // timeout; the requester waits no longer
 };
 
 struct looks_item {
-    struct starters_item *starting; // borrowed; NULL: this place is free
-    struct run_id id;               // no run has it
-    struct frame_preflight question;
+    struct starters_item *starting; // borrowed; the pending dry run, or NULL if the slot is free
+    struct run_id id;               // random id that belongs to no real run
+    struct frame_preflight query;
     char node[NAME_ROOM];
-    uint64_t until_ms; // monotonic
+    uint64_t until_ms; // monotonic deadline
 };
 
-struct looks {                 // set the two pointers and zero the rest
-    struct child *child;       // borrowed; receives the replies
-    struct starters *starters; // borrowed
+struct looks {                   // set the two pointers and zero the rest
+    struct child *child;         // borrowed; receives the replies
+    struct starters *spawn_pool; // borrowed
     struct looks_item items[LOOKS_COUNT_MAX];
-    unsigned begun_count; // since the last beat
+    unsigned started_count; // checks started since the last heartbeat
 };
 
 // Starts a preflight check. Replies at once if the job is denied, no slot is free or the runner is stopping.
-void looks_ask(struct looks *looks, const struct check_world *world, const struct frame_preflight *question,
-               bool is_stopping);
-bool looks_settle(struct looks *looks, const struct starters_done *done); // false: it is no rehearsal
-void looks_tick(struct looks *looks, uint64_t now_ms);                    // each beat
+void looks_start(struct looks *looks, const struct check_context *context,
+                 const struct frame_preflight *query, bool is_stopping);
+// Sends the reply; false if `done` is not a preflight check
+bool looks_finish(struct looks *looks, const struct starters_result *done);
+void looks_tick(struct looks *looks, uint64_t now_ms); // call on each heartbeat
 
 #endif

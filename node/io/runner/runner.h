@@ -1,15 +1,15 @@
-// runner.h - the process that is started: small, the only one that runs commands.
+// runner.h - the runner: the agent's small supervisor process, and the only one that executes commands.
 //
-// It holds what was proved (evidence.h), checks every START (check.h), starts and ends commands, and
-// keeps a network process (child.h) that does everything else. One thread decides all, in a poll(2) over its
-// signals, the socket of the network process and what those say that wait for it: processes that watch files
-// (watches.h) and threads that start commands (starters.h). Commands go on while the network process is
-// restarted; when the runner dies, everything dies with it and the next one settles what was open.
+// It keeps verified records (evidence.h), authorizes every START (check.h), starts and stops commands, and
+// supervises a network process (child.h) that does everything else. One thread makes all decisions, in a
+// poll(2) loop over signals, the network process's socket, file watchers (watches.h) and spawn threads
+// (starters.h). Commands keep running while the network process restarts. If the runner dies, all commands
+// die with it, and the next runner records them as lost.
 //
-// SIGTERM or SIGINT: commands get TERM and their grace, at most RUNNER_STOP_GRACE_MS; the network
-// process stops; exit 0 within RUNNER_STOP_MS. A second signal: at once. SIGHUP changes nothing.
-// SIGUSR1: the same as soon as nothing runs, at the latest after RUNNER_IDLE_MS; until then all goes on. That
-// is for a service manager that restarts; who can, lets another program take over instead (succession.h).
+// On SIGTERM or SIGINT, commands get TERM and a grace period of at most RUNNER_STOP_GRACE_MS, the network
+// process stops, and the runner exits with 0 within RUNNER_STOP_MS. A second signal stops it at once. SIGHUP
+// is ignored. SIGUSR1 stops it as soon as no job is running, or after RUNNER_IDLE_MS; this is for restarts by
+// a service manager. A hot upgrade (succession.h) avoids the wait.
 #ifndef NODE_IO_RUNNER_RUNNER_H
 #define NODE_IO_RUNNER_RUNNER_H
 
@@ -22,23 +22,23 @@ enum {
     RUNNER_STOP_GRACE_MS = 8000,
     RUNNER_STOP_MS = 14000,
     RUNNER_IDLE_MS = 300000,
-    RUNNER_NO_AGENT = 3, // exit status: nobody made a node in that directory
+    RUNNER_NO_AGENT = 3, // exit status if no node is set up in the directory
 };
 
 struct runner_options {
     const char *directory;
-    const char *policy_file; // of --policy; NULL: none
-    bool has_guests;         // the users of this group may connect (node/io/control_server.h):
-    gid_t guests;
+    const char *policy_file; // value of --policy, or NULL
+    bool has_group;          // users of `group` may connect (node/io/control_server.h)
+    gid_t group;
     struct sensors_machine machine;
-    const char *build;            // version, for HELLO
+    const char *build;            // program version, sent in HELLO
     size_t store_version;         // schema version of the database, for hot upgrades
-    const char *const *arguments; // passed on to the network process, unread
+    const char *const *arguments; // passed unchanged to the network process
     size_t argument_count;
-    struct places_wish places; // passed on as numbers
+    struct places_config addresses; // host names to resolve; the network process gets numeric addresses
 };
 
-// Runs until told to stop. Returns the exit status; what went wrong was said on standard error.
+// Runs the agent until it is stopped. Returns the exit status; errors are logged to standard error.
 int runner_main(const struct runner_options *options);
 
 #endif

@@ -1,4 +1,4 @@
-// runner_reap.c - ends of commands, of what they left behind, and of what an earlier runner left behind.
+// runner_reap.c - reaps commands and their orphans, and cleans up the runs of an earlier runner.
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
@@ -20,9 +20,9 @@ enum {
 static bool is_known(const void *context, pid_t pid)
 {
     const struct runner *runner = context;
-    return pid == runner->child.pid || pid == runner->processes.house.warden.pid ||
-           watches_has(&runner->watches, pid) || trials_has(&runner->trials, pid) ||
-           processes_find_pid(&runner->processes, pid) || starters_has(runner->starters, pid);
+    return pid == runner->child.pid || pid == runner->processes.shared.cleanup.pid ||
+           watches_has(&runner->watchers, pid) || trials_has(&runner->conditions, pid) ||
+           processes_find_pid(&runner->processes, pid) || starters_has(runner->spawn_pool, pid);
 }
 
 static bool is_live(const void *context, const struct run_id *id)
@@ -35,13 +35,13 @@ static bool is_live(const void *context, const struct run_id *id)
 static void reap_run(struct runner *runner, struct processes_run *run)
 {
     struct processes_end end = {.wall_ms = clock_wall_ms(), .now_ms = clock_now_ms()};
-    // While its leader is not reaped the group's number cannot be anybody else's.
-    if (!processes_is_keeping(run))
+    // Kill the process group before reaping its leader, while the group id cannot be reused.
+    if (!processes_keeps_background(run))
         kill(-run->pid, SIGKILL);
     if (wait4(run->pid, &end.status, 0, &end.usage) != run->pid)
         return;
     if (!processes_close_silent(run))
-        runner_report_started(runner, run); // with the pipes, before its end
+        runner_report_started(runner, run); // the network process needs the pipes before the result
     processes_end(&runner->processes, run, &end);
     start_ended(runner, run);
 }
@@ -55,17 +55,17 @@ static void reap_one(struct runner *runner, pid_t pid)
         reap_run(runner, run);
         return;
     }
-    if (trials_reap(&runner->trials, pid))
+    if (trials_reap(&runner->conditions, pid))
         return;
     if (pid == runner->child.pid)
-        runner_listen(runner); // its last words: what it stored need not be told again
-    run = processes_find_pid(&runner->processes, getsid(pid)); // an orphan, in the session of its run
+        runner_listen(runner); // read its last frames, so that acknowledged results are not resent
+    run = processes_find_pid(&runner->processes, getsid(pid)); // an orphan may still be in its run's session
     if (wait4(pid, &status, 0, &usage) != pid)
         return;
     if (run)
-        processes_account(run, &usage);
-    warden_ended(&runner->processes.house.warden, pid);
-    watches_ended(&runner->watches, pid, clock_now_ms());
+        processes_add_usage(run, &usage);
+    warden_ended(&runner->processes.shared.cleanup, pid);
+    watches_ended(&runner->watchers, pid, clock_now_ms());
     if (pid != runner->child.pid)
         return;
     child_ended(&runner->child, status, clock_now_ms());
@@ -78,37 +78,39 @@ void runner_reap(struct runner *runner)
         siginfo_t info = {0};
         if (waitid(P_ALL, 0, &info, WEXITED | WNOHANG | WNOWAIT) != 0 || info.si_pid == 0)
             return;
-        if (starters_has(runner->starters, info.si_pid))
-            return; // start_settle comes back to it
+        if (starters_has(runner->spawn_pool, info.si_pid))
+            return; // reaped later, after start_collect has collected it
         reap_one(runner, info.si_pid);
         runner->wants_sweep = true;
     }
 }
 
-// Whoever has a job start a service wonders where it went.
-static void tell_swept(struct runner *runner, size_t count, uint64_t now_ms)
+// Logs that leftover processes were killed, at most once a minute. This explains why a daemon started by a
+// job has disappeared.
+static void log_sweep(struct runner *runner, size_t count, uint64_t now_ms)
 {
-    if (!count || (runner->swept_told_ms && now_ms - runner->swept_told_ms < RUNNER_SWEPT_TOLD_MS))
+    if (!count || (runner->sweep_logged_ms && now_ms - runner->sweep_logged_ms < RUNNER_SWEEP_LOG_MS))
         return;
-    runner->swept_told_ms = now_ms;
-    notice_say(EFFECT_INFO,
-               "ended what a run had left behind; for what is to live on, give its job `background: keep`");
+    runner->sweep_logged_ms = now_ms;
+    notice_log(
+        EFFECT_INFO,
+        "killed processes left behind by a run; set `background: keep` on the job to let them continue");
 }
 
 void runner_sweep(struct runner *runner, uint64_t now_ms)
 {
-    const struct descendants_judge judge = {.is_known = is_known, .is_live = is_live, .context = runner};
+    const struct descendants_filter filter = {.is_known = is_known, .is_live = is_live, .context = runner};
     if (!runner->wants_sweep || now_ms - runner->swept_ms < RUNNER_SWEEP_MS)
         return;
     runner->wants_sweep = false;
     runner->swept_ms = now_ms;
-    cgroup_tidy(&runner->processes.house.tree);
-    tell_swept(runner, descendants_sweep(&judge, runner->processes.live_count > 0), now_ms);
+    cgroup_tidy(&runner->processes.shared.tree);
+    log_sweep(runner, descendants_sweep(&filter, runner->processes.live_count > 0), now_ms);
 }
 
-// --- an earlier runner's -----------------------------------------------------
+// --- runs of an earlier runner ---
 
-void runner_take_leftover(void *context, const struct journal_leftover *leftover)
+void runner_add_leftover(void *context, const struct journal_leftover *leftover)
 {
     struct runner *runner = context;
     struct processes_run run = {.id = leftover->frame.run,
@@ -118,8 +120,9 @@ void runner_take_leftover(void *context, const struct journal_leftover *leftover
                                 .frame = leftover->frame};
     bool same_boot = memcmp(leftover->boot, runner->boot, sizeof runner->boot) == 0;
     if (run.frame.kind == FRAME_STARTED && same_boot)
-        run.cause = PROCESSES_SHUTDOWN;               // to be looked for
-    if (!processes_find(&runner->processes, &run.id)) // else it was inherited
+        run.cause = PROCESSES_SHUTDOWN; // same boot, so its processes may still exist
+    // A run that is already present was inherited in a hot upgrade
+    if (!processes_find(&runner->processes, &run.id))
         processes_add(&runner->processes, &run);
 }
 
@@ -135,24 +138,24 @@ static bool is_not_left_over(const void *context, const struct run_id *id)
     return !run || !is_lost(run) || run->cause != PROCESSES_SHUTDOWN;
 }
 
-// Every process of the machine whose environment names such a run, until none is left.
+// Kills every process on the machine that belongs to a lost run, repeating until none is left.
 static void kill_leftovers(struct runner *runner)
 {
-    const struct descendants_judge judge = {.is_live = is_not_left_over, .context = runner};
+    const struct descendants_filter filter = {.is_live = is_not_left_over, .context = runner};
     const struct timespec pause = {.tv_nsec = SETTLE_ROUND_MS * 1000000L};
     for (int round = 0; round < SETTLE_ROUND_COUNT; round++) {
-        size_t count = descendants_kill_everywhere(&judge);
+        size_t count = descendants_kill_everywhere(&filter);
         if (count == 0)
             return;
         if (round == 0)
-            notice_say(EFFECT_WARNING, "killed %zu process%s of runs whose runner died", count,
+            notice_log(EFFECT_WARNING, "killed %zu process%s left over from a crashed runner", count,
                        count == 1 ? "" : "es");
         nanosleep(&pause, NULL);
     }
-    notice_say(EFFECT_ERROR, "processes of runs whose runner died cannot be killed");
+    notice_log(EFFECT_ERROR, "cannot kill the processes left over from a crashed runner");
 }
 
-void runner_settle_leftovers(struct runner *runner)
+void runner_end_leftovers(struct runner *runner)
 {
     size_t lost = 0, here = 0;
     for (size_t i = 0; i < runner->processes.count; i++) {
@@ -175,6 +178,6 @@ void runner_settle_leftovers(struct runner *runner)
         start_ended(runner, run);
     }
     if (lost)
-        notice_say(EFFECT_WARNING, "%zu run%s lost with an earlier runner", lost,
+        notice_log(EFFECT_WARNING, "%zu run%s lost when the previous runner died", lost,
                    lost == 1 ? " was" : "s were");
 }

@@ -18,19 +18,21 @@
 
 enum {
     RUNNER_BEAT_MS = 1000,
-    RUNNER_GAP_MS = 1000, // away for longer: no start until the network process took its jobs anew
-    // A run is told of once it is so old, and 1 ms more for each that is not told of, as they hold each other
-    // up: most are over by then, and their end is enough.
-    RUNNER_TELL_MS = 50,
-    RUNNER_SYNC_MS = 1000, // a mark of the journal is on the disk by then
-    RUNNER_BALLAST_MS = 60000,
-    RUNNER_SWEEP_MS = 20, // between two looks at what ended runs left behind: hundreds may end at once
-    RUNNER_SWEPT_TOLD_MS = 60000, // between two words about it
+    // After a longer suspension, starts are refused until the network process sends RESUME
+    RUNNER_GAP_MS = 1000,
+    // A run's start is reported at this age, plus 1 ms for each unreported run, since concurrent starts slow
+    // each other down. Most runs end sooner, and then only their result is sent.
+    RUNNER_REPORT_MS = 50,
+    RUNNER_SYNC_MS = 1000, // maximum delay before a journal entry is synced
+    RUNNER_RESERVE_MS = 60000,
+    // Minimum interval between sweeps for leftover processes; hundreds of runs may end at once
+    RUNNER_SWEEP_MS = 20,
+    RUNNER_SWEEP_LOG_MS = 60000, // minimum interval between log messages about sweeps
     RUNNER_PARKED_COUNT_MAX = 64,
-    RUNNER_TURN_FRAME_COUNT = 256, // frames handled before other things have their turn
+    RUNNER_FRAME_BATCH = 256, // frames handled per loop iteration
 };
 
-// A START that waits for a record that was asked for.
+// A START that is waiting for a requested record.
 struct runner_parked {
     struct frame_start start;
     struct hash needed;
@@ -42,91 +44,93 @@ struct runner {
     int control, signals;
     uint8_t boot[16];
 
-    struct evidence evidence;
+    struct evidence verified;
     struct zone_files zones;
     struct journal journal;
-    struct pace pace;
+    struct pace rate_limit;
     struct processes processes;
-    struct starters *starters; // owned
-    struct watches watches;
-    struct readings *readings; // owned; NULL: no job had a condition yet
-    struct trials trials;
-    struct looks looks;
+    struct starters *spawn_pool; // owned
+    struct watches watchers;
+    struct readings *sensors; // owned; NULL until a job needs a sensor
+    struct trials conditions;
+    struct looks preflight;
     struct account_cache accounts;
     struct policy policies[2];
     struct child child;
-    struct succession succession;
-    struct places *places; // owned
-    const char **words;    // owned: the arguments of the network process, places included
+    struct succession upgrade;
+    struct places *resolver; // owned
+    const char **child_args; // owned; arguments of the network process, with resolved addresses
 
     struct gap gap;
-    char refuses[FRAME_REASON_ROOM]; // "": starts are accepted
-    uint64_t resume_after_ns;        // a RESUME sent before this says nothing
-    uint64_t tokens, tokens_at_ms;   // check.h
+    char refusal[FRAME_REASON_ROOM]; // reason to refuse starts, or "" if they are accepted
+    uint64_t resume_after_ns;        // a RESUME sent before this time since boot is ignored
+    uint64_t tokens, tokens_at_ms;   // start rate limiter (check.h)
 
-    struct evidence_answer *answers; // owned; told once what they say is on the disk
+    struct evidence_answer *answers; // owned; replies held back until their records are on disk
     size_t answer_count, answer_capacity;
     struct runner_parked parked[RUNNER_PARKED_COUNT_MAX];
     size_t parked_count;
 
     uint64_t beat_at_ms;
-    int64_t clock_ms;       // what the wall clock shows beyond the time since boot; 0: not looked at yet
-    uint64_t ballast_at_ms; // when to look after it again
-    uint64_t tell_at_ms;    // when to look for runs to tell of; UINT64_MAX: all are told
-    uint64_t sync_at_ms;    // UINT64_MAX: nothing to sync
-    uint64_t swept_ms;      // when it was last looked at what ended runs left behind
-    uint64_t swept_told_ms;
+    int64_t clock_ms;       // wall time minus time since boot, or 0 if not yet sampled
+    uint64_t reserve_at_ms; // when to check the disk reserve file again
+    uint64_t report_at_ms;  // when to report new runs, or UINT64_MAX if all are reported
+    uint64_t sync_at_ms;    // when to sync the journal, or UINT64_MAX if it is clean
+    uint64_t swept_ms;      // time of the last sweep for leftover processes
+    uint64_t sweep_logged_ms;
     bool wants_sweep;
-    bool has_given_up;   // and said so: its journal cannot be written
-    bool is_ready;       // said so to the service manager
-    uint64_t idle_by_ms; // it stops when nothing runs, at the latest then; 0: it was not asked to
+    bool has_journal_failed; // the journal failed, and the network process has been notified
+    bool is_ready;           // readiness was reported to the service manager
+    uint64_t idle_by_ms;     // deadline for stopping when idle (SIGUSR1), or 0 if not requested
     bool is_stopping;
-    uint64_t stop_at_ms; // when patience ends
+    uint64_t stop_at_ms; // deadline for a graceful stop
     int exit_status;
 };
 
-// runner_talk.c - what is said to the network process
+// runner_talk.c - frames sent to the network process
 void runner_greet(struct runner *runner);
-// The journal cannot be written: nothing starts here any more.
-void runner_give_up(struct runner *runner, int error);
-void runner_beat(struct runner *runner);
-// Sends STARTED with the run's pipes, at most once: when the run is RUNNER_TELL_MS old (even if exec is still
-// pending), or when a run that produced output ends.
+// Logs a journal write error. If the journal has failed for good, tells the network process that this node
+// has no slots.
+void runner_journal_failed(struct runner *runner, int error);
+void runner_heartbeat(struct runner *runner);
+// Sends STARTED with the run's pipes, at most once: when the run is RUNNER_REPORT_MS old (even if exec is
+// still pending), or when a run that produced output ends.
 void runner_report_started(struct runner *runner, struct processes_run *run);
-// Runs that were not told of and have gone on for RUNNER_TELL_MS.
-void runner_tell_young(struct runner *runner, uint64_t now_ms);
-// Ends that were not acknowledged, after PROCESSES_TELL_AGAIN_MS.
-void runner_tell_again(struct runner *runner, uint64_t now_ms);
+// Reports the start of each unreported run that has been running for RUNNER_REPORT_MS.
+void runner_report_new(struct runner *runner, uint64_t now_ms);
+// Resends results that are still unacknowledged after PROCESSES_RESEND_MS.
+void runner_resend_results(struct runner *runner, uint64_t now_ms);
 
-// runner_listen.c - what the network process says
+// runner_listen.c - frames received from the network process
 void runner_listen(struct runner *runner);
-// What the rules look at now.
-struct check_world runner_world(struct runner *runner);
-// Were we away since this was last asked? Then starts are refused until a RESUME. Returns the time it
-// judged by, so that what follows can be measured without a hole.
+// Returns the current inputs of the authorization rules.
+struct check_context runner_context(struct runner *runner);
+// Detects that the runner was suspended since the last call, and if so refuses starts until a RESUME arrives.
+// Returns the time since boot that it sampled, so that the caller can measure from the same instant.
 uint64_t runner_check_gap(struct runner *runner);
 
-// runner_reap.c - commands and what they leave behind
+// runner_reap.c - reaping of commands and their leftover processes
 void runner_reap(struct runner *runner);
-// Kills what ended runs left behind, if any has ended since and RUNNER_SWEEP_MS are over.
+// Kills the leftover processes of runs that have ended, at most once per RUNNER_SWEEP_MS.
 void runner_sweep(struct runner *runner, uint64_t now_ms);
-// A run of an earlier runner that the journal calls open.
-void runner_take_leftover(void *context, const struct journal_leftover *leftover);
-// Ends what is left of such runs and writes them down as lost.
-void runner_settle_leftovers(struct runner *runner);
+// Callback for journal_open: adds an unacknowledged run of an earlier runner to the run table.
+void runner_add_leftover(void *context, const struct journal_leftover *leftover);
+// Kills the remaining processes of an earlier runner's unfinished runs, and records the runs as lost.
+void runner_end_leftovers(struct runner *runner);
 
-// start.c - rule 8
+// start.c - runner rule 8: journals the start and spawns the command
 void start_run(struct runner *runner, const struct check *check);
 // Reports to the network process that the start was refused under `rule`.
 void start_deny(struct runner *runner, const struct check *check, uint8_t rule, const char *reason);
-void start_settle(struct runner *runner);    // commands run, or do not: starters.h
+void start_collect(struct runner *runner);   // collects finished spawns (starters.h)
 void start_sync_soon(struct runner *runner); // call after a journal write: syncs within RUNNER_SYNC_MS
-void start_ended(struct runner *runner, struct processes_run *run); // journal and network process
+void start_ended(struct runner *runner, struct processes_run *run); // journals the result and reports it
 
-// start_when.c - do the conditions of the job hold? 0, or CHECK_DENIED with rule and reason in `check`
-int start_when_judge(struct runner *runner, struct check *check) WARN_UNUSED;
+// start_when.c - checks the job's conditions. Returns 0, or CHECK_DENIED with the rule and reason set in
+// `check`.
+int start_when_check(struct runner *runner, struct check *check) WARN_UNUSED;
 
-// start_cause.c - the whole environment of a start that passed the checks; the caller's to deinit
+// start_cause.c - builds the environment of an authorized start. The caller must deinit it.
 void start_cause_describe(const struct check *check, struct environment *environment);
 
 #endif

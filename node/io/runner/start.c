@@ -1,4 +1,4 @@
-// start.c - rule 8: a START that passed the checks becomes a process, in the journal first.
+// start.c - runner rule 8: records an authorized START in the journal, then spawns its command.
 #include <errno.h>
 #include <limits.h>
 #include <stdio.h>
@@ -19,9 +19,10 @@ static struct bytes input_of(const struct check *check)
     return check->event && check->definition.event_input ? check->event->event.data : (struct bytes){0};
 }
 
-// The command of a channel is this program, which asks this agent. Not by the path of its file: that may have
-// been in /tmp, and be anybody's by now.
-static void tell_places(const struct runner *runner, struct environment *environment)
+// Sets KATYDID_PROGRAM and KATYDID_DIR for an alert channel, whose command is katydid itself and queries this
+// agent. The program is passed by descriptor, because its path may since have been replaced by another user's
+// file.
+static void set_channel_variables(const struct runner *runner, struct environment *environment)
 {
     char path[32], directory[PATH_MAX] = "";
     environment_set(environment, "KATYDID_PROGRAM", SPAWN_OWN_PROGRAM);
@@ -30,15 +31,15 @@ static void tell_places(const struct runner *runner, struct environment *environ
     environment_set(environment, "KATYDID_DIR", directory);
 }
 
-static void hand_over(struct runner *runner, const struct check *check, const struct spawn_pipes *pipes,
-                      struct processes_run *run)
+static void queue_spawn(struct runner *runner, const struct check *check, const struct spawn_pipes *pipes,
+                        struct processes_run *run)
 {
     const struct definition *definition = &check->definition;
     struct environment environment;
     start_cause_describe(check, &environment);
     bool is_channel = strcmp(definition->namespace_name, DEFINITION_CHANNELS) == 0;
     if (is_channel)
-        tell_places(runner, &environment);
+        set_channel_variables(runner, &environment);
     AUTO_FREE const char **argv = base_alloc(definition->argument_count + 4, sizeof *argv);
     for (size_t i = 0; i < definition->argument_count; i++)
         argv[i] = definition->argv[i];
@@ -47,7 +48,8 @@ static void hand_over(struct runner *runner, const struct check *check, const st
         argv[1] = "-c";
         argv[2] = definition->shell;
     }
-    struct spawn_request request = {.argv = (char *const *)(uintptr_t)argv, // exec changes none of them
+    // Exec does not modify the strings
+    struct spawn_request request = {.argv = (char *const *)(uintptr_t)argv,
                                     .environment = environment.entries,
                                     .path = environment_find(&environment, "PATH"),
                                     .account = &check->user,
@@ -56,8 +58,8 @@ static void hand_over(struct runner *runner, const struct check *check, const st
                                     .gets_own_program = is_channel};
     if (definition->shell)
         request.subject = flaw_subject_of(definition, check->self->name);
-    cage_init(&run->cage, &runner->processes.house, definition, check->user.user, &request.limits);
-    run->starting = starters_add(runner->starters, &run->id, &request, pipes);
+    cage_init(&run->limits, &runner->processes.shared, definition, check->user.user, &request.limits);
+    run->starting = starters_add(runner->spawn_pool, &run->id, &request, pipes);
     environment_deinit(&environment);
 }
 
@@ -68,7 +70,7 @@ static struct processes_run new_run(const struct check *check, int64_t wall_ms, 
         definition->time_limit_ms ? definition->time_limit_ms : (uint64_t)DEFINITION_TIME_LIMIT_MS_DEFAULT;
     struct processes_run run = {.id = check->run,
                                 .job = check->job_hash,
-                                .told_ms = now_ms,
+                                .reported_ms = now_ms,
                                 .output = -1,
                                 .errors = -1,
                                 .keeps_background = definition->background == DEFINITION_BACKGROUND_KEEP,
@@ -102,13 +104,13 @@ void start_ended(struct runner *runner, struct processes_run *run)
 {
     int r = journal_end(&runner->journal, &run->frame);
     if (r != 0)
-        notice_say(EFFECT_ERROR, "the journal cannot note an end: %s", strerror(-r));
+        notice_log(EFFECT_ERROR, "cannot write a run's result to the journal: %s", strerror(-r));
     start_sync_soon(runner);
-    run->told_ms = clock_now_ms();
+    run->reported_ms = clock_now_ms();
     child_send(&runner->child, &run->frame);
 }
 
-static void failed(struct runner *runner, struct processes_run *run, const char *reason)
+static void fail_run(struct runner *runner, struct processes_run *run, const char *reason)
 {
     run->frame.kind = FRAME_ENDED;
     run->frame.ended_ms = clock_wall_ms();
@@ -118,29 +120,29 @@ static void failed(struct runner *runner, struct processes_run *run, const char 
     start_ended(runner, processes_add(&runner->processes, run));
 }
 
-static void begin(struct runner *runner, const struct check *check, struct processes_run *run)
+static void spawn_run(struct runner *runner, const struct check *check, struct processes_run *run)
 {
     struct spawn_pipes pipes;
-    if (check->user_trouble) {
-        failed(runner, run, reason_make(check->user_trouble, check->user.name).packed);
-    } else if (!lifeline_open(&run->lifeline) || !spawn_open_pipes(&pipes)) {
+    if (check->user_error) {
+        fail_run(runner, run, reason_make(check->user_error, check->user.name).packed);
+    } else if (!lifeline_open(&run->parent_death) || !spawn_open_pipes(&pipes)) {
         const char *why = strerror(errno);
-        lifeline_close(&run->lifeline);
-        failed(runner, run, reason_make(REASON_START_ERROR, why).packed);
+        lifeline_close(&run->parent_death);
+        fail_run(runner, run, reason_make(REASON_START_ERROR, why).packed);
     } else {
-        pipes.lifeline = run->lifeline;
+        pipes.parent_death = run->parent_death;
         run->output = pipes.output[0];
         run->errors = pipes.errors[0];
-        runner->tell_at_ms = MIN_OF(runner->tell_at_ms, run->told_ms + RUNNER_TELL_MS);
-        hand_over(runner, check, &pipes, processes_add(&runner->processes, run));
+        runner->report_at_ms = MIN_OF(runner->report_at_ms, run->reported_ms + RUNNER_REPORT_MS);
+        queue_spawn(runner, check, &pipes, processes_add(&runner->processes, run));
     }
 }
 
-void start_settle(struct runner *runner)
+void start_collect(struct runner *runner)
 {
-    struct starters_done done;
-    while (starters_take(runner->starters, &done)) {
-        if (trials_settle(&runner->trials, &done) || looks_settle(&runner->looks, &done))
+    struct starters_result done;
+    while (starters_pop(runner->spawn_pool, &done)) {
+        if (trials_spawned(&runner->conditions, &done) || looks_finish(&runner->preflight, &done))
             continue;
         struct processes_run *run = processes_find(&runner->processes, &done.run);
         assert(run && run->starting);
@@ -153,42 +155,42 @@ void start_settle(struct runner *runner)
     }
 }
 
-static void note_interval(struct runner *runner, const struct check *check)
+static void record_interval(struct runner *runner, const struct check *check)
 {
     const struct frame_start *start = check->start;
-    if (check_is_order(check))
+    if (check_is_manual(check))
         return;
     const struct definition_trigger *trigger = &check->definition.triggers[start->trigger];
     struct pace_interval started = {.job = check->job_hash,
                                     .trigger = start->trigger,
                                     .last = check->key,
-                                    .started_ns = check->world->boottime_ns};
+                                    .started_ns = check->context->boottime_ns};
     if (trigger->kind != DEFINITION_EVERY || (!trigger->from_end && !start->clock_offset_ms))
         return;
     if (!trigger->from_end)
         started.paid_ns = check_period_ns(trigger) / check_part_count(check) + check_paid_ns(check, trigger);
-    pace_note_interval(&runner->pace, &started);
+    pace_record_interval(&runner->rate_limit, &started);
 }
 
 void start_run(struct runner *runner, const struct check *check)
 {
-    if (check->news)
-        watches_settle(&runner->watches, &check->start->cause_record);
+    if (check->file_change)
+        watches_consume(&runner->watchers, &check->start->cause_record);
     struct processes_run run = new_run(check, clock_wall_ms(), clock_now_ms());
-    struct journal_leftover mark = {.frame = run.frame};
-    memcpy(mark.boot, runner->boot, sizeof mark.boot);
-    if (check->shown)
-        pace_add_after(&runner->pace, &check->after);
-    int r = journal_start(&runner->journal, &mark, &check->key);
+    struct journal_leftover entry = {.frame = run.frame};
+    memcpy(entry.boot, runner->boot, sizeof entry.boot);
+    if (check->upstream)
+        pace_add_after(&runner->rate_limit, &check->after);
+    int r = journal_start(&runner->journal, &entry, &check->key);
     start_sync_soon(runner);
     if (r == 0)
-        note_interval(runner, check);
+        record_interval(runner, check);
     if (r == JOURNAL_FULL) {
         start_deny(runner, check, 5, REASON_CONST(JOURNAL_FULL));
     } else if (r != 0) {
-        runner_give_up(runner, r);
+        runner_journal_failed(runner, r);
         start_deny(runner, check, 8, reason_make(REASON_JOURNAL_ERROR, strerror(-r)).packed);
     } else {
-        begin(runner, check, &run);
+        spawn_run(runner, check, &run);
     }
 }

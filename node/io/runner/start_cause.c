@@ -1,26 +1,26 @@
-// start_cause.c - what a command is told about why it runs.
+// start_cause.c - sets the environment variables that tell a command why it runs.
 //
-// KATYDID_CAUSE is one word: schedule, catch-up, backfill, order, event, after, boot, member, file, news.
-// KATYDID_TRIGGER names which of the job's triggers it was, in its author's words: "cron */5 * * * *",
-// "event deploy" (node/core/calendar/text/trigger_text.h); of an order it is "order".
-// KATYDID_DUE is the due time, or when the order was given, or when what happened did. Some causes have more
-// to say:
+// KATYDID_CAUSE is one of: schedule, catch-up, backfill, order, event, after, boot, member, file, news.
+// KATYDID_TRIGGER is the trigger as written in the job, such as "cron */5 * * * *" or "event deploy"
+// (node/core/calendar/text/trigger_text.h), or "order" for a manual run.
+// KATYDID_DUE is the due time, the time of the run request, or the time of the trigger event. Some causes set
+// more:
 //
-//   boot    KATYDID_BOOT         the kernel's boot id
-//   event   KATYDID_EVENT        namespace/name
-//           KATYDID_EVENT_FROM   the operator or node that emitted it
-//           KATYDID_EVENT_DATA   its data, where they hold no zero byte and do not go to standard input
-//   member  KATYDID_MEMBER          the node
-//           KATYDID_MEMBER_CHANGE   join, leave or dead
-//   file    KATYDID_FILE         the files that changed together, a path each line; a newline or backslash in
-//                                a path is written \n or \\, as `printf %b` reads it
-//           KATYDID_FILE_CHANGE  what became of each, a word each line: create, change, remove or move
-//           KATYDID_FILE_MORE    how many more changed, of which there was no room to tell; 0: none
-//   news    KATYDID_NEWS         which, for `katydid notify send` (node/core/cause/news.h)
-//   after   KATYDID_UPSTREAM_JOB, _OUTCOME, _RUNS and _DUE: what it comes after. Of several ends one word
-//           each, in the order in which the trigger names the jobs; a run or due time there is not: `-`
+//     boot    KATYDID_BOOT           the kernel's boot id
+//     event   KATYDID_EVENT          namespace/name
+//             KATYDID_EVENT_FROM     the operator or node that emitted the event
+//             KATYDID_EVENT_DATA     its data, unless it has a zero byte or goes to standard input
+//     member  KATYDID_MEMBER         the node's name
+//             KATYDID_MEMBER_CHANGE  join, leave or dead
+//     file    KATYDID_FILE           the changed files, one path per line; a newline or backslash in a
+//                                    path is written \n or \\, as `printf %b` reads it
+//             KATYDID_FILE_CHANGE    one word per file and line: create, change, remove or move
+//             KATYDID_FILE_MORE      the number of further changed files that did not fit
+//     news    KATYDID_NEWS           the alert, for `katydid notify send` (node/core/cause/news.h)
+//     after   KATYDID_UPSTREAM_JOB, _OUTCOME, _RUNS and _DUE: one word per upstream result, in the
+//             order in which the trigger names the jobs; `-` for a missing run id or due time
 //
-// A numbered part (proto/parts.h) is told KATYDID_SHARD, from 0, and KATYDID_SHARDS, how many there are.
+// A shard (proto/parts.h) also gets KATYDID_SHARD, its index from 0, and KATYDID_SHARDS, the shard count.
 #include <stdio.h>
 #include <string.h>
 
@@ -30,14 +30,14 @@
 #include "node/core/cause/member_change.h"
 #include "node/io/runner/runner_state.h"
 
-// What waited, or is tried again, is still due for the reason it was due.
-static const char *text_of(const struct check *check)
+// Returns the value of KATYDID_CAUSE. Queued and retried runs keep their original cause.
+static const char *cause_text(const struct check *check)
 {
     static const char *const texts[] = {
         [DEFINITION_EVENT] = "event",   [DEFINITION_AFTER] = "after", [DEFINITION_BOOT] = "boot",
         [DEFINITION_MEMBER] = "member", [DEFINITION_FILE] = "file",   [DEFINITION_NEWS] = "news",
     };
-    if (check_is_order(check))
+    if (check_is_manual(check))
         return "order";
     if (check_is_backfill(check))
         return "backfill";
@@ -47,16 +47,15 @@ static const char *text_of(const struct check *check)
 
 static int64_t due_ms(const struct check *check)
 {
-    if (check->happened_ms)
-        return check->happened_ms;
+    if (check->event_ms)
+        return check->event_ms;
     if (check->start->due_ms)
         return check->start->due_ms;
-    const struct order *order = &check->order->order;
+    const struct order *order = &check->request->request;
     return order->not_before_ms ? order->not_before_ms : stamp_wall_ms(order->stamp);
 }
 
-// A name may hold anything but a slash: its backslashes and newlines are written \\ and \n, so that a line is
-// always one file.
+// Appends `text` with backslashes and newlines escaped as \\ and \n, so that each path takes one line.
 static void add_escaped(struct buffer *out, const char *text)
 {
     for (; *text; text++) {
@@ -75,7 +74,7 @@ static void add_path(struct buffer *out, const char *folder, const char *name)
     add_escaped(out, name);
 }
 
-// Uses `text` up.
+// Sets a variable to the contents of `text`, and frees the buffer.
 static void set_text(struct environment *environment, const char *name, struct buffer *text)
 {
     buffer_add_u8(text, 0);
@@ -83,29 +82,29 @@ static void set_text(struct environment *environment, const char *name, struct b
     buffer_deinit(text);
 }
 
-// Lines are separated, not ended: what is about one file is that file alone.
+// Sets the KATYDID_FILE variables. There is no trailing newline, so a single file's value is just its path.
 static void add_files(struct environment *environment, const struct check *check)
 {
-    const struct watch_report *report = &check->news->report;
+    const struct watch_report *report = &check->file_change->report;
     const char *path = check->definition.triggers[check->start->trigger].path, *name = NULL;
     struct buffer files = {0}, changes = {0};
     char more[16];
-    uint32_t what, told = 0;
-    for (; (name = watch_report_next(report, name, &what)); told++) {
+    uint32_t what, listed = 0;
+    for (; (name = watch_report_next(report, name, &what)); listed++) {
         const char *word = definition_file_change_text(what);
         size_t before = files.size;
-        if (told)
+        if (listed)
             buffer_add_u8(&files, '\n');
         add_path(&files, path, name);
-        if (told && files.size >= LIMIT_CHANGED_PATHS_SIZE_MAX) {
+        if (listed && files.size >= LIMIT_CHANGED_PATHS_SIZE_MAX) {
             files.size = before;
             break;
         }
-        if (told)
+        if (listed)
             buffer_add_u8(&changes, '\n');
         buffer_add_text(&changes, word);
     }
-    snprintf(more, sizeof more, "%u", report->count - told);
+    snprintf(more, sizeof more, "%u", report->count - listed);
     set_text(environment, "KATYDID_FILE", &files);
     set_text(environment, "KATYDID_FILE_CHANGE", &changes);
     environment_set(environment, "KATYDID_FILE_MORE", more);
@@ -118,11 +117,11 @@ static void add_word(struct buffer *words, const char *word)
     buffer_add_text(words, word);
 }
 
-static void add_upstream(struct environment *environment, const struct shown_cause *shown)
+static void add_upstream(struct environment *environment, const struct shown_cause *upstream)
 {
     struct buffer jobs = {0}, outcomes = {0}, runs = {0}, dues = {0};
-    for (size_t i = 0; i < LIMIT_UPSTREAM_COUNT_MAX && shown->ends[i]; i++) {
-        const struct shown_end *end = shown->ends[i];
+    for (size_t i = 0; i < LIMIT_UPSTREAM_COUNT_MAX && upstream->results[i]; i++) {
+        const struct shown_result *end = upstream->results[i];
         char run[2 * RUN_ID_SIZE + 1] = "-", due[INSTANT_TEXT_SIZE] = "-";
         if (!run_id_equal(&end->run, &(struct run_id){{0}}))
             hex_encode(end->run.b, RUN_ID_SIZE, run);
@@ -141,14 +140,14 @@ static void add_upstream(struct environment *environment, const struct shown_cau
 
 static const char *signer_of(const struct check *check)
 {
-    const struct evidence *evidence = check->world->evidence;
+    const struct evidence *evidence = check->context->verified;
     const struct authority_log_operator *operator_ =
         authority_log_find_operator(&evidence->authority, &check->event->signer);
     const struct directory_node *node = evidence_node(evidence, &check->event->signer);
     return operator_ ? operator_->name : node ? node->name : "";
 }
 
-static void tell_event(struct environment *environment, const struct check *check)
+static void add_event(struct environment *environment, const struct check *check)
 {
     const struct event_record *event = &check->event->event;
     char name[NAME_JOB_ROOM];
@@ -162,7 +161,7 @@ static void tell_event(struct environment *environment, const struct check *chec
     set_text(environment, "KATYDID_EVENT_DATA", &data);
 }
 
-static void tell_part(struct environment *environment, struct parts_place part)
+static void add_shard(struct environment *environment, struct parts_place part)
 {
     char number[16];
     snprintf(number, sizeof number, "%u", part.number - 1u);
@@ -179,22 +178,22 @@ void start_cause_describe(const struct check *check, struct environment *environ
                                         .due_ms = due_ms(check),
                                         .attempt = check->start->attempt,
                                         .node = check->self->name,
-                                        .cause = text_of(check)};
+                                        .cause = cause_text(check)};
     environment_init(environment, &check->definition, &check->user, &run);
     if (check->start->trigger < check->definition.trigger_count)
         trigger_text_print(&check->definition.triggers[check->start->trigger], trigger);
     environment_set(environment, "KATYDID_TRIGGER", trigger);
     if (check->start->part.number)
-        tell_part(environment, check->start->part);
+        add_shard(environment, check->start->part);
     if (check->event)
-        tell_event(environment, check);
+        add_event(environment, check);
     if (check->member) {
         environment_set(environment, "KATYDID_MEMBER", check->member->name);
         environment_set(environment, "KATYDID_MEMBER_CHANGE",
                         member_change_text(check->start->member.change));
     }
     if (strcmp(run.cause, "boot") == 0) {
-        hex_encode(check->world->boot, 16, boot);
+        hex_encode(check->context->boot, 16, boot);
         environment_set(environment, "KATYDID_BOOT", boot);
     }
     if (strcmp(run.cause, "news") == 0) {
@@ -202,8 +201,8 @@ void start_cause_describe(const struct check *check, struct environment *environ
         hex_encode(check->start->cause_record.b, HASH_SIZE, cause);
         environment_set(environment, "KATYDID_NEWS", cause);
     }
-    if (check->news)
+    if (check->file_change)
         add_files(environment, check);
-    if (check->shown)
-        add_upstream(environment, check->shown);
+    if (check->upstream)
+        add_upstream(environment, check->upstream);
 }

@@ -12,7 +12,7 @@
 #include "node/io/file.h"
 #include "node/io/notice.h"
 
-static const char VARIABLE[] = "KATYDID_BEQUEST"; // the descriptor of a file in memory
+static const char VARIABLE[] = "KATYDID_BEQUEST"; // holds the descriptor of the in-memory state file
 
 // --- messages ----------------------------------------------------------------
 
@@ -27,7 +27,7 @@ static struct number number_of(size_t value)
     return number;
 }
 
-// `text` has a zero behind its `size` bytes, and is taken over.
+// Splits `text` into its zero-terminated strings and takes ownership of it. text[size] must be zero.
 static struct succession_message split(char *text, size_t size)
 {
     struct succession_message message = {.text = text, .words = base_alloc(size + 1, sizeof *message.words)};
@@ -75,65 +75,66 @@ static struct succession_message load_command_line(void)
     return split((char *)text.data, text.size - 1);
 }
 
-// --- who asks ----------------------------------------------------------------
+// --- handling the client ---
 
-static void hang_up(struct succession *succession)
+static void disconnect(struct succession *succession)
 {
-    if (succession->asker >= 0)
-        close(succession->asker);
-    succession_deinit_message(&succession->wish);
-    succession->asker = -1;
+    if (succession->requester >= 0)
+        close(succession->requester);
+    succession_deinit_message(&succession->request);
+    succession->requester = -1;
     succession->program = NULL;
 }
 
-static void answer(struct succession *succession, const char *verdict, const char *detail)
+static void send_answer(struct succession *succession, const char *status, const char *detail)
 {
-    succession_send(succession->asker, (const char *[]){verdict, detail}, SUCCESSION_ANSWER_COUNT);
-    hang_up(succession);
+    succession_send(succession->requester, (const char *[]){status, detail}, SUCCESSION_ANSWER_COUNT);
+    disconnect(succession);
 }
 
 PRINTF_LIKE(2, 3) static void refuse(struct succession *succession, const char *format, ...)
 {
     char why[NOTICE_SIZE_MAX / 2];
     FORMAT_TEXT(why, format);
-    notice_say(EFFECT_WARNING, "no restart: %s", why);
-    answer(succession, "refused", why);
+    notice_log(EFFECT_WARNING, "restart refused: %s", why);
+    send_answer(succession, "refused", why);
 }
 
-static void offer(struct succession *succession)
+static void send_offer(struct succession *succession)
 {
-    const struct number oldest = number_of(BEQUEST_FORM_OLDEST), newest = number_of(BEQUEST_FORM_NEWEST),
+    const struct number oldest = number_of(BEQUEST_FORMAT_MIN), newest = number_of(BEQUEST_FORMAT_MAX),
                         store = number_of(succession->store_version);
     const char *const head[] = {oldest.text, newest.text, store.text, succession->build, ""};
     struct succession_message line = load_command_line();
     AUTO_FREE const char **words = base_alloc(COUNT_OF(head) + line.count, sizeof *words);
     memcpy(words, head, sizeof head);
     memcpy(words + COUNT_OF(head), line.words, line.count * sizeof *words);
-    succession_send(succession->asker, words, COUNT_OF(head) + line.count);
+    succession_send(succession->requester, words, COUNT_OF(head) + line.count);
     succession_deinit_message(&line);
 }
 
-static bool has_untied_run(const struct processes *processes)
+static bool has_unprotected_run(const struct processes *processes)
 {
     for (size_t i = 0; i < processes->count; i++)
-        if (processes->items[i]->state != PROCESSES_ENDED && !processes->items[i]->lifeline.ends[0])
+        if (processes->items[i]->state != PROCESSES_ENDED && !processes->items[i]->parent_death.ends[0])
             return true;
     return false;
 }
 
-static void grant(struct succession *succession, const char *form, const char *program, bool is_exiting)
+static void accept_request(struct succession *succession, const char *format, const char *program,
+                           bool is_exiting)
 {
     struct stat status;
-    if (atoi(form) < BEQUEST_FORM_OLDEST || atoi(form) > BEQUEST_FORM_NEWEST) {
-        refuse(succession, "it cannot leave its runs in form %.20s", form);
+    if (atoi(format) < BEQUEST_FORMAT_MIN || atoi(format) > BEQUEST_FORMAT_MAX) {
+        refuse(succession, "the agent cannot save its runs in state format %.20s", format);
     } else if (is_exiting) {
-        refuse(succession, "it is being stopped");
+        refuse(succession, "the agent is stopping");
     } else if (stat(program, &status) != 0) {
         refuse(succession, "%.500s: %s", program, strerror(errno));
     } else if (agent_dir_has_own_network_user(succession->state.dir) && !(status.st_mode & S_IXOTH)) {
-        refuse(succession, "the user katydid could not run the program: type chmod 755 %.500s", program);
+        refuse(succession, "user katydid cannot execute the program: run chmod 755 %.500s", program);
     } else {
-        notice_say(EFFECT_INFO, "restarting as %s", program);
+        notice_log(EFFECT_INFO, "restarting as %s", program);
         succession->program = program;
         succession->until_ms = UINT64_MAX;
     }
@@ -141,49 +142,54 @@ static void grant(struct succession *succession, const char *form, const char *p
 
 int succession_descriptor(const struct succession *succession)
 {
-    return succession->program ? -1 : succession->asker >= 0 ? succession->asker : succession->listener;
+    return succession->program          ? -1
+           : succession->requester >= 0 ? succession->requester
+                                        : succession->listener;
 }
 
 bool succession_read(struct succession *succession, bool is_exiting)
 {
-    struct succession_message *wish = &succession->wish;
-    if (succession->asker < 0) {
-        succession->asker = accept4(succession->listener, NULL, NULL, SOCK_CLOEXEC);
-        succession->until_ms = clock_now_ms() + SUCCESSION_WISH_MS;
-        if (succession->asker >= 0)
-            offer(succession);
+    struct succession_message *request = &succession->request;
+    if (succession->requester < 0) {
+        succession->requester = accept4(succession->listener, NULL, NULL, SOCK_CLOEXEC);
+        succession->until_ms = clock_now_ms() + SUCCESSION_REQUEST_MS;
+        if (succession->requester >= 0)
+            send_offer(succession);
         return false;
     }
-    if (succession_receive(succession->asker, wish) && wish->count >= SUCCESSION_WISH_COUNT)
-        grant(succession, wish->words[SUCCESSION_FORM], wish->words[SUCCESSION_PROGRAM], is_exiting);
+    if (succession_receive(succession->requester, request) && request->count >= SUCCESSION_REQUEST_COUNT)
+        accept_request(succession, request->words[SUCCESSION_FORMAT], request->words[SUCCESSION_PROGRAM],
+                       is_exiting);
     else
-        hang_up(succession);
+        disconnect(succession);
     return succession->program != NULL;
 }
 
-// --- going -------------------------------------------------------------------
+// --- before exec ---
 
-// A descriptor that stays open in an exec; -1: errno says why not.
-static int write_bequest(const struct bequest *bequest)
+// Writes the upgrade state to an in-memory file. Returns a descriptor that survives exec, or -1 with errno
+// set.
+static int write_state(const struct bequest *bequest)
 {
     CLEANUP(buffer_deinit) struct buffer encoded = {0};
     bequest_encode(bequest, &encoded);
-    return file_open_holding(buffer_view(&encoded), true);
+    return file_open_memfd(buffer_view(&encoded), true);
 }
 
-// Returns errno, if at all. Signals that come meanwhile stay blocked, and wait for the next runner.
-static int become(struct succession *succession)
+// Execs the new program. Returns only on failure, with the errno value. Signals stay blocked and are
+// delivered to the new runner.
+static int exec_program(struct succession *succession)
 {
-    int file = write_bequest(&succession->state);
+    int file = write_state(&succession->state);
     if (file < 0)
         return errno;
     struct succession_message line = load_command_line();
-    const struct succession_message *wish = &succession->wish;
-    size_t at = succession_find_line(wish, SUCCESSION_WISH_COUNT);
-    const char **words = at < wish->count ? wish->words + at : line.words;
+    const struct succession_message *request = &succession->request;
+    size_t at = succession_find_line(request, SUCCESSION_REQUEST_COUNT);
+    const char **words = at < request->count ? request->words + at : line.words;
     setenv(VARIABLE, number_of((size_t)file).text, 1);
     bequest_keep_open(&succession->state, true);
-    execv(succession->program, (char *const *)(uintptr_t)words); // exec changes none of them
+    execv(succession->program, (char *const *)(uintptr_t)words); // exec does not modify the strings
     int error = errno;
     bequest_keep_open(&succession->state, false);
     unsetenv(VARIABLE);
@@ -192,18 +198,20 @@ static int become(struct succession *succession)
     return error;
 }
 
-static void go(struct succession *succession)
+static void try_upgrade(struct succession *succession)
 {
     int error = journal_sync(succession->journal, clock_wall_ms());
     if (error && succession->state.processes->live_count)
-        refuse(succession, "its journal cannot be written: %s", strerror(-error));
-    else if (has_untied_run(succession->state.processes))
-        refuse(succession, "on this system running jobs would die; try again when none runs");
+        refuse(succession, "cannot write the agent's journal: %s", strerror(-error));
+    else if (has_unprotected_run(succession->state.processes))
+        refuse(succession, "running jobs would be killed on this system; try again when no job is running");
     else
-        refuse(succession, "%.500s does not start: %s", succession->program, strerror(become(succession)));
+        refuse(succession, "cannot execute %.500s: %s", succession->program,
+               strerror(exec_program(succession)));
 }
 
-// A thread has it in its hands, and would be ended halfway. The runner is woken when it is done.
+// Returns true if a spawn thread is still starting a command, which exec would interrupt. Arranges a wakeup
+// for when it finishes.
 static bool awaits_start(const struct processes *processes)
 {
     bool awaits = false;
@@ -218,27 +226,26 @@ static bool awaits_start(const struct processes *processes)
 bool succession_tick(struct succession *succession, bool is_exiting, bool is_network_down, uint64_t now_ms)
 {
     bool was_accepted = succession->program != NULL;
-    if (succession->asker < 0)
+    if (succession->requester < 0)
         return false;
     if (succession->program && is_exiting)
-        refuse(succession, "it is being stopped");
+        refuse(succession, "the agent is stopping");
     else if (!succession->program && now_ms >= succession->until_ms)
-        hang_up(succession);
+        disconnect(succession);
     else if (!succession->program || !is_network_down)
         return false;
     else if (!awaits_start(succession->state.processes))
-        go(succession);
+        try_upgrade(succession);
     else if (now_ms >= succession->until_ms)
-        refuse(succession,
-               "the command or directory of a job that is being started does not answer; cancel it");
+        refuse(succession, "a starting job is blocked on its command or directory; cancel that run first");
     else
         succession->until_ms = MIN_OF(succession->until_ms, now_ms + SUCCESSION_START_MS);
     return was_accepted && !succession->program;
 }
 
-// --- coming ------------------------------------------------------------------
+// --- after exec ---
 
-bool succession_is_heir(void)
+bool succession_is_resuming(void)
 {
     return getenv(VARIABLE) != NULL;
 }
@@ -252,12 +259,12 @@ bool succession_inherit(struct succession *succession)
     bool is_read = file > STDERR_FILENO && file_read(file, SIZE_MAX - 1, &encoded) == 0 &&
                    bequest_decode(buffer_view(&encoded), &succession->state);
     if (!is_read) {
-        notice_say(EFFECT_ERROR, "what the runner before left in $%s cannot be read", VARIABLE);
+        notice_log(EFFECT_ERROR, "cannot read the previous runner's state from $%s", VARIABLE);
         return false;
     }
     close(file);
     bequest_keep_open(&succession->state, false);
-    warden_renew(&succession->state.processes->house.warden, &succession->state.processes->house.tree);
+    warden_renew(&succession->state.processes->shared.cleanup, &succession->state.processes->shared.tree);
     return true;
 }
 
@@ -266,18 +273,18 @@ void succession_open(struct succession *succession)
     size_t count = succession->state.processes->live_count;
     succession->listener = agent_dir_listen(succession->state.dir, SUCCESSION_SOCKET, SOCK_SEQPACKET);
     if (succession->listener < 0)
-        notice_say(EFFECT_WARNING, "`katydid restart` will not be heard: %s",
+        notice_log(EFFECT_WARNING, "cannot listen for `katydid restart`: %s",
                    strerror(-succession->listener));
-    if (succession->asker < 0)
+    if (succession->requester < 0)
         return;
-    notice_say(EFFECT_INFO, "restarted with %s; %zu run%s on", succession->build, count,
-               count == 1 ? " goes" : "s go");
-    answer(succession, SUCCESSION_DONE, number_of(count).text);
+    notice_log(EFFECT_INFO, "restarted with %s; %zu run%s running", succession->build, count,
+               count == 1 ? " keeps" : "s keep");
+    send_answer(succession, SUCCESSION_DONE, number_of(count).text);
 }
 
 void succession_close(struct succession *succession)
 {
-    hang_up(succession);
+    disconnect(succession);
     if (succession->listener < 0)
         return;
     close(succession->listener);

@@ -1,18 +1,20 @@
-// succession.h - another program takes the runner's place in the same process, and running commands go on.
+// succession.h - hot upgrade: the runner execs a new program in the same process while its commands keep
+// running.
 //
-// `katydid restart` is that program. It calls at DIR/runner/restart, where the network process cannot:
+// The new program is `katydid restart`. It connects to DIR/runner/restart, which the network process cannot
+// access:
 //
-//   runner                                         the program that wants its place
-//   OFFER   forms of bequest.h, version of the  ->  judges whether it can go on from there
-//           store, build, command line
-//                                               <-  WISH  form, its own path, perhaps another command line
-//   stops the network process, waits for starts
-//   under way, writes the bequest, exec
-//   ANSWER  by the new runner, or why not       ->
+//     runner                                           new program
+//     OFFER    state formats (bequest.h), database ->  checks that it is compatible
+//              version, build, command line
+//                                                  <-  REQUEST  format, its path, optional command line
+//     stops the network process, waits for pending
+//     starts, writes the upgrade state, calls exec
+//     ANSWER   from the new runner, or a refusal   ->
 //
-// A message is one packet of words, each ended by a zero. This is how all versions meet, so words are only
-// ever added: at the end, or before the empty word that a command line follows.
-// Until the exec nothing is given up: after a refusal the runner goes on with a new network process.
+// A message is one packet of zero-terminated strings. All versions must understand it, so strings are only
+// ever added: at the end, or before the empty string that precedes a command line.
+// Nothing is lost before the exec: after a refusal the runner continues with a new network process.
 #ifndef NODE_IO_RUNNER_SUCCESSION_H
 #define NODE_IO_RUNNER_SUCCESSION_H
 
@@ -23,50 +25,57 @@
 #define SUCCESSION_DONE   "done"
 
 enum { SUCCESSION_OLDEST, SUCCESSION_NEWEST, SUCCESSION_STORE, SUCCESSION_BUILD, SUCCESSION_OFFER_COUNT };
-enum { SUCCESSION_FORM, SUCCESSION_PROGRAM, SUCCESSION_WISH_COUNT };
-// SUCCESSION_DONE and how many runs go on; or another word, and why not.
-enum { SUCCESSION_VERDICT, SUCCESSION_DETAIL, SUCCESSION_ANSWER_COUNT };
+enum { SUCCESSION_FORMAT, SUCCESSION_PROGRAM, SUCCESSION_REQUEST_COUNT };
+// The answer is SUCCESSION_DONE and the number of continuing runs, or another word and the reason for the
+// refusal.
+enum { SUCCESSION_STATUS, SUCCESSION_DETAIL, SUCCESSION_ANSWER_COUNT };
 
 enum {
     SUCCESSION_SIZE_MAX = 64 * 1024,
-    SUCCESSION_WISH_MS = 30000, // for who called to say what it wants
-    SUCCESSION_START_MS = 1000, // for commands that are being started, once the network process is gone
+    SUCCESSION_REQUEST_MS = 30000, // how long to wait for the client's request
+    SUCCESSION_START_MS = 1000,    // how long to wait for pending starts after the network process exits
 };
 
 struct succession_message {
     char *text;         // owned
-    const char **words; // owned; into `text`, NULL behind the last
+    const char **words; // owned; NULL-terminated pointers into `text`
     size_t count;
 };
 
-// False: nothing came, or the other side is gone. succession_deinit_message is needed either way.
+// Receives one message without blocking. Returns false if there is none or the peer has closed. Call
+// succession_deinit_message in either case.
 bool succession_receive(int socket, struct succession_message *ret_message) WARN_UNUSED;
 void succession_deinit_message(struct succession_message *message);
-void succession_send(int socket, const char *const *words, size_t count); // a failure shows at the answer
-// Where the command line begins, behind at least `head_count` words; message->count: there is none.
+// A send error shows up as a missing answer
+void succession_send(int socket, const char *const *words, size_t count);
+// Returns the index of the command line, which follows `head_count` or more strings and an empty one. Returns
+// message->count if there is none.
 size_t succession_find_line(const struct succession_message *message, size_t head_count);
 
-// The caller sets the first four members, points `state.asker` at `asker`, and sets both descriptors to -1.
+// The caller sets the first four fields, points `state.requester` at `requester`, and sets both descriptors
+// to -1.
 struct succession {
-    struct bequest state;           // what is passed to the next program
-    struct journal *journal;        // borrowed; synced before the exec
-    const char *build;              // borrowed; version of this program
-    size_t store_version;           // schema version of this program's database
-    int listener, asker;            // -1: none
-    struct succession_message wish; // owned
-    const char *program;            // into it, once it is granted; else NULL
-    uint64_t until_ms;              // of what is waited for
+    struct bequest state;              // state passed to the next program
+    struct journal *journal;           // borrowed; synced before the exec
+    const char *build;                 // borrowed; version of this program
+    size_t store_version;              // schema version of this program's database
+    int listener, requester;           // sockets, or -1
+    struct succession_message request; // owned; the client's request
+    const char *program;               // path of the new program once the request is accepted, else NULL
+    uint64_t until_ms;                 // deadline of the current wait
 };
 
-// Was this process a runner before it was this program?
-bool succession_is_heir(void);
-// Takes over what that runner left. False, said in the log: it cannot be read, and all runs are lost.
+// Returns true if this program was started by a hot upgrade.
+bool succession_is_resuming(void);
+// Restores the previous runner's state. Logs an error and returns false if it cannot be read; all runs are
+// then lost.
 bool succession_inherit(struct succession *succession) WARN_UNUSED;
-// When the runner is ready: listens, and tells who asked for this runner that it is here.
+// Starts listening for upgrade requests, and answers the client that requested this upgrade, if any. Call
+// once the runner is ready.
 void succession_open(struct succession *succession);
 void succession_close(struct succession *succession);
 
-int succession_descriptor(const struct succession *succession); // to be polled for reading; -1: none
+int succession_descriptor(const struct succession *succession); // descriptor to poll for reading, or -1
 // Call when the descriptor is readable. Returns true if an upgrade was accepted: the caller must then stop
 // the network process. `is_exiting`: the runner has been asked to stop, so upgrades are refused.
 bool succession_read(struct succession *succession, bool is_exiting) WARN_UNUSED;

@@ -15,35 +15,36 @@
 
 void watches_init(struct watches *watches, struct evidence *evidence, struct child *child)
 {
-    *watches = (struct watches){.evidence = evidence, .child = child, .ready = epoll_create1(EPOLL_CLOEXEC)};
+    *watches = (struct watches){.verified = evidence, .child = child, .ready = epoll_create1(EPOLL_CLOEXEC)};
 }
 
-// Its process stays known until it is reaped: that counts as a death.
-static void cut_off(struct watches_item *item)
+// Kills the watcher and closes its pipe. The pid is kept, so that reaping it counts as a crash and triggers
+// the backoff.
+static void kill_watcher(struct watches_item *item)
 {
     if (item->pid)
         kill(item->pid, SIGKILL);
     if (item->former_pid)
         kill(item->former_pid, SIGKILL);
     if (item->output >= 0)
-        close(item->output); // which takes it out of the epoll set
+        close(item->output); // closing also removes it from the epoll set
     item->output = -1;
 }
 
-static void end(struct watches_item *item)
+static void stop_watcher(struct watches_item *item)
 {
-    cut_off(item);
+    kill_watcher(item);
     item->pid = item->former_pid = 0;
 }
 
 void watches_deinit(struct watches *watches)
 {
     for (size_t i = 0; i < watches->count; i++)
-        end(&watches->items[i]);
+        stop_watcher(&watches->items[i]);
     if (watches->ready >= 0)
         close(watches->ready);
     free(watches->items);
-    free(watches->news);
+    free(watches->changes);
     *watches = (struct watches){.ready = -1};
 }
 
@@ -64,23 +65,23 @@ void watches_ended(struct watches *watches, pid_t pid, uint64_t now_ms)
         if (item->pid != pid)
             continue;
         item->pid = 0;
-        end(item);
-        item->deaths = now_ms - item->started_ms >= WATCHES_GOOD_MS ? 1 : item->deaths + 1;
+        stop_watcher(item);
+        item->deaths = now_ms - item->started_ms >= WATCHES_STABLE_MS ? 1 : item->deaths + 1;
         uint64_t wait_ms = (uint64_t)WATCHES_RETRY_MS_MIN << MIN_OF(item->deaths, 9u);
         item->retry_ms = now_ms + MIN_OF(wait_ms, (uint64_t)WATCHES_RETRY_MS_MAX);
     }
 }
 
-const struct watches_news *watches_find(const struct watches *watches, const struct hash *token)
+const struct watches_change *watches_find(const struct watches *watches, const struct hash *token)
 {
-    return FIND_BY(watches->news, watches->news_count, token, token);
+    return FIND_BY(watches->changes, watches->change_count, token, token);
 }
 
-void watches_settle(struct watches *watches, const struct hash *token)
+void watches_consume(struct watches *watches, const struct hash *token)
 {
-    for (size_t i = 0; i < watches->news_count; i++)
-        if (hash_equal(&watches->news[i].token, token))
-            watches->news[i].told_ms = UINT64_MAX; // kept: another attempt may follow
+    for (size_t i = 0; i < watches->change_count; i++)
+        if (hash_equal(&watches->changes[i].token, token))
+            watches->changes[i].sent_ms = UINT64_MAX; // keep the entry, because a retry may follow
 }
 
 // --- processes ---------------------------------------------------------------
@@ -94,31 +95,32 @@ static struct watches_item *find_item(const struct watches *watches, const struc
     return NULL;
 }
 
-static void tell_trouble(struct watches *watches, const struct watches_item *item)
+static void send_status(struct watches *watches, const struct watches_item *item)
 {
     struct frame frame = {.kind = FRAME_WATCH};
     frame.start = (struct frame_start){
         .definition = item->definition, .trigger = item->trigger, .cause = FRAME_FILE, .attempt = 1};
-    memcpy(frame.reason, item->trouble, sizeof frame.reason);
+    memcpy(frame.reason, item->error, sizeof frame.reason);
     child_send(watches->child, &frame);
 }
 
-// `reason` is packed; "": the watch works.
-static void set_trouble(struct watches *watches, struct watches_item *item, const char *reason)
+// Sets the watcher's status and reports it if it changed. `reason` is packed, or "" if the watcher works.
+static void set_status(struct watches *watches, struct watches_item *item, const char *reason)
 {
     char text[FRAME_REASON_ROOM];
     reason_copy(text, sizeof text, reason);
-    if (item->is_told && strcmp(text, item->trouble) == 0)
+    if (item->is_reported && strcmp(text, item->error) == 0)
         return;
-    item->is_told = true;
-    memcpy(item->trouble, text, sizeof item->trouble);
-    tell_trouble(watches, item);
+    item->is_reported = true;
+    memcpy(item->error, text, sizeof item->error);
+    send_status(watches, item);
 }
 
 static void add(struct watches *watches, const struct hash *definition, uint16_t trigger)
 {
     if (watches->count == WATCHES_COUNT_MAX) {
-        notice_say(EFFECT_WARNING, "more than %d files to watch: one more is not", WATCHES_COUNT_MAX);
+        notice_log(EFFECT_WARNING, "more than %d file triggers on this node: ignoring one",
+                   WATCHES_COUNT_MAX);
         return;
     }
     *APPEND(watches->items, watches->count, watches->capacity) =
@@ -139,7 +141,8 @@ void watches_adopt(struct watches *watches, const struct watches_item *item)
     listen_to(watches, item);
 }
 
-// Its successor reads from its pipe now, which would so stay in the epoll set.
+// Tells an inherited watcher to exit. Its pipe is removed from the epoll set explicitly, because the
+// replacement still has it open.
 static void retire(const struct watches *watches, struct watches_item *item)
 {
     (void)epoll_ctl(watches->ready, EPOLL_CTL_DEL, item->output, NULL);
@@ -148,18 +151,18 @@ static void retire(const struct watches *watches, struct watches_item *item)
     item->former_pid = item->pid;
 }
 
-void watches_offer(struct watches *watches, const struct hash *definition)
+void watches_register(struct watches *watches, const struct hash *definition)
 {
     CLEANUP(arena_deinit) struct arena arena = {0};
     struct definition decoded;
-    if (!definition_cache_decode(&watches->evidence->definitions, definition, &arena, &decoded))
+    if (!definition_cache_decode(&watches->verified->definitions, definition, &arena, &decoded))
         return;
     for (size_t i = 0; i < decoded.trigger_count; i++) {
         const struct watches_item *item = find_item(watches, definition, (uint16_t)i);
         if (decoded.triggers[i].kind == DEFINITION_FILE && !item)
             add(watches, definition, (uint16_t)i);
-        else if (item && item->trouble[0])
-            tell_trouble(watches, item); // who offers it may be new
+        else if (item && item->error[0])
+            send_status(watches, item); // the network process may have restarted
     }
 }
 
@@ -179,7 +182,7 @@ void watches_enable(struct watches *watches, struct watches_item *item, const st
         changes,          quiet,          throttle,      NULL};
     char *const environment[] = {NULL};
     char *argv[COUNT_OF(words)];
-    memcpy(argv, words, sizeof argv); // exec only reads them
+    memcpy(argv, words, sizeof argv); // exec does not modify the strings
     const struct spawn_request request = {.argv = argv,
                                           .environment = environment,
                                           .path = "/",
@@ -189,7 +192,7 @@ void watches_enable(struct watches *watches, struct watches_item *item, const st
     struct spawn_process process;
     struct reason reason;
     if (!spawn_start(&request, &process, &reason)) {
-        set_trouble(watches, item, reason_make(REASON_WATCH_FAILED, trigger->path, reason.packed).packed);
+        set_status(watches, item, reason_make(REASON_WATCH_FAILED, trigger->path, reason.packed).packed);
         item->retry_ms = now_ms + WATCHES_RETRY_MS_MAX;
         return;
     }
@@ -203,26 +206,26 @@ void watches_enable(struct watches *watches, struct watches_item *item, const st
     listen_to(watches, item);
 }
 
-void watches_disable(struct watches *watches, struct watches_item *item, enum reason_code user_trouble,
+void watches_disable(struct watches *watches, struct watches_item *item, enum reason_code user_error,
                      const char *user)
 {
-    end(item);
-    if (user_trouble)
-        set_trouble(watches, item,
-                    reason_make(REASON_WATCH_FAILED, "", reason_make(user_trouble, user).packed).packed);
+    stop_watcher(item);
+    if (user_error)
+        set_status(watches, item,
+                   reason_make(REASON_WATCH_FAILED, "", reason_make(user_error, user).packed).packed);
     else
-        set_trouble(watches, item, "");
+        set_status(watches, item, "");
 }
 
-// --- news --------------------------------------------------------------------
+// --- file changes ---
 
-// For people: what is no character of a text becomes a question mark.
+// Copies a file name for display, replacing unprintable bytes with '?'.
 static void print_name(const char *name, char out[WATCHES_NAME_ROOM])
 {
     bool is_text = name_is_text(bytes_of_text(name), NAME_MAX);
     size_t size = strnlen(name, WATCHES_NAME_ROOM - 1);
     while (is_text && name[size] && size && ((uint8_t)name[size] & 0xc0) == 0x80)
-        size--; // no half characters
+        size--; // do not split a UTF-8 character
     for (size_t i = 0; i < size; i++) {
         uint8_t c = (uint8_t)name[i];
         out[i] = c < ' ' || c == 0x7f || (c >= 0x80 && !is_text) ? '?' : name[i];
@@ -230,8 +233,8 @@ static void print_name(const char *name, char out[WATCHES_NAME_ROOM])
     out[size] = 0;
 }
 
-// "create a.csv", "create a.csv and 3 more"
-static void print_news(const struct watch_report *report, char out[FRAME_NAME_ROOM])
+// Formats a change report, such as "create a.csv" or "create a.csv and 3 more".
+static void print_change(const struct watch_report *report, char out[FRAME_NAME_ROOM])
 {
     char name[WATCHES_NAME_ROOM] = "";
     uint32_t what = 0;
@@ -242,25 +245,25 @@ static void print_news(const struct watch_report *report, char out[FRAME_NAME_RO
         snprintf(out + strlen(out), FRAME_NAME_ROOM - strlen(out), " and %u more", report->count - 1);
 }
 
-static void tell(struct watches *watches, struct watches_news *news, uint64_t now_ms)
+static void send_change(struct watches *watches, struct watches_change *change, uint64_t now_ms)
 {
-    struct frame frame = {.kind = FRAME_HAPPENED};
-    frame.start = (struct frame_start){.definition = news->definition,
-                                       .trigger = news->trigger,
+    struct frame frame = {.kind = FRAME_FILE_CHANGED};
+    frame.start = (struct frame_start){.definition = change->definition,
+                                       .trigger = change->trigger,
                                        .cause = FRAME_FILE,
-                                       .cause_record = news->token,
+                                       .cause_record = change->token,
                                        .attempt = 1};
-    print_news(&news->report, frame.file_change);
-    news->told_ms = now_ms;
+    print_change(&change->report, frame.file_change);
+    change->sent_ms = now_ms;
     child_send(watches->child, &frame);
 }
 
-// What a person has to do about it; errno is the kernel's word.
-static void take_state(struct watches *watches, struct watches_item *item, int problem)
+// Converts the errno value that a watcher reported into a status for the user.
+static void handle_status(struct watches *watches, struct watches_item *item, int problem)
 {
     CLEANUP(arena_deinit) struct arena arena = {0};
     struct definition definition;
-    if (!definition_cache_decode(&watches->evidence->definitions, &item->definition, &arena, &definition))
+    if (!definition_cache_decode(&watches->verified->definitions, &item->definition, &arena, &definition))
         return;
     const struct definition_trigger *trigger = &definition.triggers[item->trigger];
     bool is_folder = trigger->name && trigger->name[0];
@@ -272,25 +275,27 @@ static void take_state(struct watches *watches, struct watches_item *item, int p
     else if (problem)
         reason = reason_make(REASON_WATCH_ERROR, trigger->path,
                              problem == ENOTDIR ? "not a directory" : strerror(problem));
-    set_trouble(watches, item, reason.packed);
+    set_status(watches, item, reason.packed);
 }
 
-static void take_report(struct watches *watches, const struct watches_item *item,
-                        const struct watch_report *report)
+static void handle_report(struct watches *watches, const struct watches_item *item,
+                          const struct watch_report *report)
 {
-    if (!watch_report_is_valid(report) || !report->count || watches->news_count == WATCHES_NEWS_COUNT_MAX) {
+    if (!watch_report_is_valid(report) || !report->count ||
+        watches->change_count == WATCHES_CHANGE_COUNT_MAX) {
         if (!watches->lost_count++)
-            notice_say(EFFECT_WARNING, "changes of files come faster than their jobs run; some are left out");
+            notice_log(EFFECT_WARNING,
+                       "file changes arrive faster than their jobs can run; some were dropped");
         return;
     }
-    struct watches_news *made = APPEND(watches->news, watches->news_count, watches->news_capacity);
-    *made = (struct watches_news){.definition = item->definition,
-                                  .trigger = item->trigger,
-                                  .report = *report,
-                                  .wall_ms = clock_wall_ms(),
-                                  .seen_ms = clock_now_ms()};
-    clock_entropy(made->token.b, sizeof made->token.b);
-    tell(watches, made, made->seen_ms);
+    struct watches_change *change = APPEND(watches->changes, watches->change_count, watches->change_capacity);
+    *change = (struct watches_change){.definition = item->definition,
+                                      .trigger = item->trigger,
+                                      .report = *report,
+                                      .wall_ms = clock_wall_ms(),
+                                      .seen_ms = clock_now_ms()};
+    clock_entropy(change->token.b, sizeof change->token.b);
+    send_change(watches, change, change->seen_ms);
 }
 
 void watches_read(struct watches *watches)
@@ -300,21 +305,21 @@ void watches_read(struct watches *watches)
         struct watch_report report;
         ssize_t size = item->output < 0 ? 0 : read(item->output, &report, sizeof report);
         if (size == (ssize_t)sizeof report && watch_report_is_valid(&report) && !report.count)
-            take_state(watches, item, report.problem);
+            handle_status(watches, item, report.problem);
         else if (size == (ssize_t)sizeof report)
-            take_report(watches, item, &report);
+            handle_report(watches, item, &report);
         else if (item->output >= 0 && (size >= 0 || errno != EAGAIN))
-            cut_off(item); // it ended, or talks nonsense
+            kill_watcher(item); // the watcher exited or sent a malformed report
     }
 }
 
 static void forget_old(struct watches *watches, uint64_t now_ms)
 {
     size_t kept = 0;
-    for (size_t i = 0; i < watches->news_count; i++)
-        if (now_ms - watches->news[i].seen_ms < WATCHES_NEWS_MS)
-            watches->news[kept++] = watches->news[i];
-    watches->news_count = kept;
+    for (size_t i = 0; i < watches->change_count; i++)
+        if (now_ms - watches->changes[i].seen_ms < WATCHES_CHANGE_MS)
+            watches->changes[kept++] = watches->changes[i];
+    watches->change_count = kept;
     if (!kept)
         watches->lost_count = 0;
 }
@@ -323,10 +328,11 @@ void watches_prune(struct watches *watches, bool is_stopping)
 {
     size_t kept = 0;
     for (size_t i = 0; i < watches->count; i++) {
-        if (!is_stopping && floors_has_definition(&watches->evidence->floors, &watches->items[i].definition))
+        if (!is_stopping &&
+            floors_has_definition(&watches->verified->rollback, &watches->items[i].definition))
             watches->items[kept++] = watches->items[i];
         else
-            end(&watches->items[i]);
+            stop_watcher(&watches->items[i]);
     }
     watches->count = kept;
 }
@@ -334,7 +340,8 @@ void watches_prune(struct watches *watches, bool is_stopping)
 void watches_tick(struct watches *watches, uint64_t now_ms)
 {
     forget_old(watches, now_ms);
-    for (size_t i = 0; i < watches->news_count; i++)
-        if (watches->news[i].told_ms != UINT64_MAX && now_ms - watches->news[i].told_ms >= WATCHES_TELL_MS)
-            tell(watches, &watches->news[i], now_ms);
+    for (size_t i = 0; i < watches->change_count; i++)
+        if (watches->changes[i].sent_ms != UINT64_MAX &&
+            now_ms - watches->changes[i].sent_ms >= WATCHES_RESEND_MS)
+            send_change(watches, &watches->changes[i], now_ms);
 }

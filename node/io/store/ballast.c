@@ -5,21 +5,21 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
-bool ballast_is_there(int directory)
+bool ballast_exists(int directory)
 {
     struct stat status;
     return fstatat(directory, BALLAST_FILE, &status, AT_SYMLINK_NOFOLLOW) == 0 &&
            status.st_size == BALLAST_SIZE;
 }
 
-static bool has_room(int directory)
+static bool has_space(int directory)
 {
     struct statvfs disk;
     return fstatvfs(directory, &disk) == 0 &&
-           (uint64_t)disk.f_bavail * disk.f_frsize > (uint64_t)BALLAST_ROOM;
+           (uint64_t)disk.f_bavail * disk.f_frsize > (uint64_t)BALLAST_FREE_MIN;
 }
 
-// Bytes that no file system can pack: a linear congruential generator's.
+// Fills the file with pseudo-random bytes, so that a compressing file system cannot shrink it.
 static bool fill(int file)
 {
     uint32_t block[4096];
@@ -35,9 +35,9 @@ static bool fill(int file)
 
 bool ballast_make(int directory)
 {
-    if (ballast_is_there(directory))
+    if (ballast_exists(directory))
         return true;
-    if (!has_room(directory))
+    if (!has_space(directory))
         return false;
     int file = openat(directory, BALLAST_FILE, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW, 0600);
     if (file < 0)

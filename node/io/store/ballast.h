@@ -1,7 +1,7 @@
-// ballast.h - a file of one mebibyte that is good for nothing until the disk is full.
+// ballast.h - a 1 MiB reserve file that is deleted to free space when the disk is full.
 //
-// Then even deleting needs room: SQLite writes its log before it frees a page. Removing the ballast
-// gives that room to pauses, deletes and results, until there is more.
+// On a full disk even deleting rows needs space, because SQLite writes its log before it frees a page. The
+// reserve lets pauses, deletions and results be written until more space is available.
 #ifndef NODE_IO_STORE_BALLAST_H
 #define NODE_IO_STORE_BALLAST_H
 
@@ -11,11 +11,11 @@
 
 enum {
     BALLAST_SIZE = 1024 * 1024,
-    BALLAST_ROOM = 4 * 1024 * 1024, // on the disk before a ballast is written
+    BALLAST_FREE_MIN = 4 * 1024 * 1024, // free space required to create the file
 };
 
-bool ballast_is_there(int directory); // and of full size
-// Writes it unless it is there; false when the disk has less than BALLAST_ROOM left, or refuses.
+bool ballast_exists(int directory); // true if the file exists with its full size
+// Creates the file unless it exists. Returns false if less than BALLAST_FREE_MIN is free or the write fails.
 bool ballast_make(int directory);
 void ballast_remove(int directory);
 

@@ -6,7 +6,7 @@
 #include "node/io/store/ballast.h"
 #include "node/io/store/writer.h"
 
-static void enter(struct commit *commit, enum event_storage state)
+static void set_state(struct commit *commit, enum event_storage state)
 {
     if (commit->state == state)
         return;
@@ -15,20 +15,20 @@ static void enter(struct commit *commit, enum event_storage state)
     delivery_add(commit->answers, &event);
 }
 
-static void say_stored(struct commit *commit, uint64_t ticket, bool refused)
+static void emit_stored(struct commit *commit, uint64_t ticket, bool refused)
 {
     struct event event = {.kind = EVENT_STORED, .is.stored = {.ticket = ticket, .refused = refused}};
     delivery_add(commit->answers, &event);
 }
 
-// It counts no more among what is unsettled.
+// Subtracts a request from the count of uncommitted bytes.
 static void discount(struct commit *commit, struct request *request)
 {
     atomic_fetch_sub(&commit->unsettled_bytes, request->size_bytes);
     request->size_bytes = 0;
 }
 
-static void forget_all(struct commit *commit, struct request_list *writes)
+static void discard_all(struct commit *commit, struct request_list *writes)
 {
     for (struct request *request = writes->first; request; request = request->next)
         discount(commit, request);
@@ -37,11 +37,11 @@ static void forget_all(struct commit *commit, struct request_list *writes)
 
 void commit_fail(struct commit *commit)
 {
-    enter(commit, EVENT_STORAGE_FAILED);
-    forget_all(commit, &commit->waiting);
+    set_state(commit, EVENT_STORAGE_FAILED);
+    discard_all(commit, &commit->waiting);
 }
 
-// A new plan for a job takes the place of the old one.
+// Schedules history pruning for a job, replacing any earlier task for that job.
 static int plan_retention(struct commit *commit, const struct effect_write *write)
 {
     size_t index = 0;
@@ -82,30 +82,30 @@ static void count(struct commit *commit, struct request_list *writes)
     }
 }
 
-// In the order of their tickets, so that whoever hears of one knows that all before it are settled.
+// Emits EVENT_STORED in ticket order, so that each event also covers all earlier tickets.
 static void acknowledge(struct commit *commit, const struct request_list *writes)
 {
     uint64_t ticket = 0;
     for (const struct request *request = writes->first; request; request = request->next) {
         if (request->is_refused && ticket)
-            say_stored(commit, ticket, false);
+            emit_stored(commit, ticket, false);
         if (request->is_refused)
-            say_stored(commit, request->write.ticket, true);
+            emit_stored(commit, request->write.ticket, true);
         ticket = request->is_refused ? 0 : request->write.ticket;
     }
     if (ticket)
-        say_stored(commit, ticket, false);
+        emit_stored(commit, ticket, false);
 }
 
-// On a full disk the log is kept short: a commit takes more of it than of the file, and copying it back has
-// to find room.
+// Checkpoints the WAL when due. On a full disk this happens sooner, because the WAL grows faster than the
+// database and a checkpoint needs space too.
 static int keep_log_short(struct commit *commit)
 {
     bool is_long = commit->database->log_pages >= COMMIT_FULL_PAGES;
     return database_checkpoint(commit->database, commit->state == EVENT_STORAGE_FULL && is_long);
 }
 
-static int settle_part(struct commit *commit, struct request_list *writes)
+static int commit_part(struct commit *commit, struct request_list *writes)
 {
     int outcome = perform_all(commit, writes);
     if (outcome)
@@ -118,34 +118,36 @@ static int settle_part(struct commit *commit, struct request_list *writes)
 
 static void take_part(struct request_list *writes, struct request_list *part)
 {
-    for (size_t bytes = 0; writes->first && (bytes < COMMIT_PART_BYTES || writes->first->write.is_sequel);) {
-        struct request *request = request_take(writes);
+    for (size_t bytes = 0;
+         writes->first && (bytes < COMMIT_PART_BYTES || writes->first->write.joins_previous);) {
+        struct request *request = request_pop(writes);
         bytes += request->size_bytes;
         request_add(part, request);
     }
 }
 
-// On 0 they are on the disk, acknowledged and gone from the list; else the rest is still in it.
-static int settle(struct commit *commit, struct request_list *writes)
+// Commits and acknowledges the writes, removing them from the list. On error the uncommitted ones remain in
+// it.
+static int commit_writes(struct commit *commit, struct request_list *writes)
 {
     int outcome = 0;
     while (writes->first && !outcome) {
         struct request_list part = {0};
         take_part(writes, &part);
-        outcome = settle_part(commit, &part);
+        outcome = commit_part(commit, &part);
         request_move(writes, &part);
         *writes = part;
     }
     return outcome;
 }
 
-// The room of the ballast goes to the file first: it is enough for all that the log is ahead, and then the
-// log gives back more than it took. Left to the log, it would be gone before the log is ever copied back.
+// Deletes the reserve file and checkpoints at once. The freed space is enough for that, and truncating the
+// WAL then frees more. Further WAL writes would use it up instead.
 static void enter_full(struct commit *commit)
 {
     bool is_new = commit->state != EVENT_STORAGE_FULL;
     ballast_remove(commit->directory);
-    enter(commit, EVENT_STORAGE_FULL);
+    set_state(commit, EVENT_STORAGE_FULL);
     int outcome = is_new ? database_checkpoint(commit->database, true) : 0;
     if (outcome && outcome != STORE_FULL)
         commit_fail(commit);
@@ -159,8 +161,9 @@ static void check(struct commit *commit, int outcome)
         commit_fail(commit);
 }
 
-// Of what is refused the content goes at once; its ticket is told when those before it are settled.
-static void sort_out(struct commit *commit, struct request_list *writes)
+// On a full disk, moves the writes to the waiting list and discards the content of optional ones. Those stay
+// listed so that their refusal is reported in ticket order.
+static void defer_writes(struct commit *commit, struct request_list *writes)
 {
     for (struct request *request = writes->first; request; request = request->next) {
         if (request->write.class == EFFECT_WRITE_MUST)
@@ -175,32 +178,32 @@ static void sort_out(struct commit *commit, struct request_list *writes)
 void commit_batch(struct commit *commit, struct request_list *writes)
 {
     if (commit->state == EVENT_STORAGE_OK)
-        check(commit, settle(commit, writes));
+        check(commit, commit_writes(commit, writes));
     if (commit->state == EVENT_STORAGE_FULL) {
-        sort_out(commit, writes);
+        defer_writes(commit, writes);
         commit_retry(commit);
     }
-    forget_all(commit, writes);
+    discard_all(commit, writes);
 }
 
-static int settle_waiting(struct commit *commit)
+static int commit_waiting(struct commit *commit)
 {
-    int outcome = settle(commit, &commit->waiting);
+    int outcome = commit_writes(commit, &commit->waiting);
     if (outcome != STORE_FULL)
         return outcome;
     outcome = database_checkpoint(commit->database, true);
-    return outcome ? outcome : settle(commit, &commit->waiting);
+    return outcome ? outcome : commit_writes(commit, &commit->waiting);
 }
 
 void commit_retry(struct commit *commit)
 {
     if (commit->state != EVENT_STORAGE_FULL)
         return;
-    int outcome = settle_waiting(commit);
+    int outcome = commit_waiting(commit);
     if (outcome && outcome != STORE_FULL)
         commit_fail(commit);
     else if (!outcome && ballast_make(commit->directory))
-        enter(commit, EVENT_STORAGE_OK);
+        set_state(commit, EVENT_STORAGE_OK);
 }
 
 void commit_start(struct commit *commit)
@@ -227,7 +230,7 @@ bool commit_has_tasks(const struct commit *commit)
     return commit->task_count > 0 && commit->state == EVENT_STORAGE_OK;
 }
 
-// Also on a full disk, once a second with the other tries: what is dropped makes room.
+// Pruning also runs on a full disk, once per second, because it frees space.
 void commit_retain(struct commit *commit)
 {
     if (!commit->task_count || commit->state == EVENT_STORAGE_FAILED)

@@ -8,9 +8,9 @@
 #include "node/io/store/schema.h"
 
 enum {
-    LOOKASIDE_SLOT_SIZE = 512, // enough for running statements; making them takes from the heap
+    LOOKASIDE_SLOT_SIZE = 512, // enough to run statements; preparing them uses the heap
     LOOKASIDE_SLOT_COUNT = 16,
-    UNUSED_COUNT_MAX = 20, // rests, after which a statement goes that was needed again
+    UNUSED_COUNT_MAX = 20, // idle periods after which a recurring statement is finalized
 };
 
 int database_outcome(struct database *database, int result)
@@ -24,8 +24,8 @@ int database_outcome(struct database *database, int result)
         return STORE_FULL;
     case SQLITE_IOERR: {
         int error = database->connection ? sqlite3_system_errno(database->connection) : 0;
-        bool is_room = error == ENOSPC || error == EDQUOT;
-        return is_room && result != SQLITE_IOERR_FSYNC ? STORE_FULL : STORE_FAILED;
+        bool is_no_space = error == ENOSPC || error == EDQUOT;
+        return is_no_space && result != SQLITE_IOERR_FSYNC ? STORE_FULL : STORE_FAILED;
     }
     case SQLITE_CORRUPT:
     case SQLITE_NOTADB:
@@ -43,7 +43,7 @@ int database_execute(struct database *database, const char *text)
     return database_outcome(database, sqlite3_exec(database->connection, text, NULL, NULL, NULL));
 }
 
-static int note_log_length(void *context, sqlite3 *connection, const char *name, int pages)
+static int on_wal_commit(void *context, sqlite3 *connection, const char *name, int pages)
 {
     (void)connection;
     (void)name;
@@ -51,9 +51,9 @@ static int note_log_length(void *context, sqlite3 *connection, const char *name,
     return SQLITE_OK;
 }
 
-// Exclusive locking comes before anything that reads, so that the log's index lives in our memory and
-// not in a shared file. Page size and vacuum mode are for a new file; on an old one setting them would
-// write, and a full disk could not be opened.
+// Configures the connection. Exclusive locking must precede any read, so that the WAL index is in process
+// memory and not a shared file. Page size and vacuum mode are set only on a new file, because setting them
+// writes and would fail on a full disk.
 static int set_up(struct database *database)
 {
     char text[512];
@@ -75,7 +75,7 @@ static int set_up(struct database *database)
     return outcome ? outcome : database_execute(database, text);
 }
 
-// A short file is read whole, so that damage shows at the start and not on the day somebody asks.
+// Runs an integrity check on databases up to 8 MiB, so that corruption is detected at startup.
 static int check(struct database *database)
 {
     enum { CHECKED_BYTES_MAX = 8 * 1024 * 1024 };
@@ -100,9 +100,10 @@ int database_open(struct database *database, const char *path, const struct stor
         .checkpoint_pages =
             options->checkpoint_pages ? (int)options->checkpoint_pages : DATABASE_CHECKPOINT_PAGES,
     };
-    // To count its memory SQLite takes a lock for each block. Refused, and needless, after the first time.
+    // Disable memory statistics, which take a lock per allocation. After the first open this call fails
+    // harmlessly.
     (void)sqlite3_config(SQLITE_CONFIG_MEMSTATUS, 0);
-    // Its first twenty pages would be one block, which it keeps when asked to give memory back.
+    // Disable the initial bulk allocation of twenty pages, which SQLite would never release.
     (void)sqlite3_config(SQLITE_CONFIG_PAGECACHE, NULL, 0, 0);
     (void)sqlite3_config(SQLITE_CONFIG_LOOKASIDE, LOOKASIDE_SLOT_SIZE, LOOKASIDE_SLOT_COUNT);
     int flags = SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE | SQLITE_OPEN_NOMUTEX | SQLITE_OPEN_EXRESCODE;
@@ -113,7 +114,7 @@ int database_open(struct database *database, const char *path, const struct stor
     if (!outcome)
         outcome = check(database);
     if (!outcome) {
-        sqlite3_wal_hook(database->connection, note_log_length, database);
+        sqlite3_wal_hook(database->connection, on_wal_commit, database);
         outcome = schema_prepare(database);
     }
     if (outcome)
@@ -131,7 +132,7 @@ void database_deinit(struct database *database)
     *database = (struct database){0};
 }
 
-void database_rest(struct database *database)
+void database_trim(struct database *database)
 {
     for (size_t i = 0; i < database->prepared_count; i++) {
         struct database_statement *entry = &database->prepared[i];
@@ -163,9 +164,9 @@ static sqlite3_stmt *find_statement(struct database *database, const char *sql)
         return entry->statement;
     int result =
         sqlite3_prepare_v3(database->connection, sql, -1, SQLITE_PREPARE_PERSISTENT, &entry->statement, NULL);
-    // A statement that does not compile is our mistake, unless the disk garbled the tables.
+    // A prepare error means a bug in the SQL or a corrupt schema.
     if (result != SQLITE_OK)
-        database->unprepared = database_outcome(database, result);
+        database->prepare_error = database_outcome(database, result);
     return entry->statement;
 }
 
@@ -196,7 +197,7 @@ sqlite3_stmt *database_prepare(struct database *database, const char *sql, const
 bool database_next(struct database *database, sqlite3_stmt *statement, int *ret_outcome)
 {
     int result = statement ? sqlite3_step(statement) : SQLITE_DONE;
-    *ret_outcome = statement ? database_outcome(database, result) : database->unprepared;
+    *ret_outcome = statement ? database_outcome(database, result) : database->prepare_error;
     if (result != SQLITE_ROW)
         sqlite3_reset(statement);
     return result == SQLITE_ROW;
@@ -227,8 +228,8 @@ int database_begin(struct database *database)
     return database_run(database, "BEGIN", NULL);
 }
 
-// A failed statement may have rolled back by itself. Cached statements are reset first: one that still
-// runs would keep the transaction open.
+// Rolls back, unless a failed statement already did. Resets the cached statements first, because an active
+// one would keep the transaction open.
 static void rollback(struct database *database)
 {
     for (size_t i = 0; i < database->prepared_count; i++)
@@ -236,7 +237,7 @@ static void rollback(struct database *database)
     if (sqlite3_get_autocommit(database->connection))
         return;
     int outcome = database_run(database, "ROLLBACK", NULL);
-    (void)outcome; // nothing is left to do about it; the next begin tells
+    (void)outcome; // ignored; the next BEGIN reports the problem
 }
 
 int database_end(struct database *database, int outcome)

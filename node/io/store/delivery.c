@@ -8,8 +8,8 @@
 struct delivery {
     struct delivery *next;
     struct event event;
-    struct packet *packet; // held
-    struct buffer memory;  // what a row without packet points into
+    struct packet *packet; // counted reference, or NULL
+    struct buffer memory;  // copied data of a row that has no packet
     size_t size_bytes;
 };
 
@@ -42,7 +42,7 @@ void delivery_deinit(struct delivery_queue *queue)
     close(queue->descriptor);
 }
 
-// The counter of the descriptor is above zero exactly while the queue is not empty.
+// Appends an entry. The eventfd counter is nonzero exactly while the queue is not empty.
 static void append(struct delivery_queue *queue, struct delivery *delivery)
 {
     const uint64_t one = 1;
@@ -66,13 +66,13 @@ void delivery_add(struct delivery_queue *queue, const struct event *event)
     uv_mutex_unlock(&queue->lock);
 }
 
-static void own_text(struct buffer *memory, const char *text)
+static void copy_text(struct buffer *memory, const char *text)
 {
     buffer_add(memory, text, strlen(text) + 1);
 }
 
-// All is copied before any pointer is taken: the buffer moves while it grows.
-static void own_row(struct delivery *delivery)
+// Copies the row's data into the entry. Pointers are taken last, because the buffer may move as it grows.
+static void copy_row(struct delivery *delivery)
 {
     struct event_row *row = &delivery->event.is.row.row;
     struct buffer *memory = &delivery->memory;
@@ -82,14 +82,14 @@ static void own_row(struct delivery *delivery)
         row->envelope = buffer_view(memory);
         break;
     case EVENT_ROW_META:
-        own_text(memory, row->is.meta.key);
+        copy_text(memory, row->is.meta.key);
         size_t key_size = memory->size;
         buffer_add(memory, row->is.meta.value.data, row->is.meta.value.size);
         row->is.meta.key = (const char *)memory->data;
         row->is.meta.value = bytes_of(memory->data + key_size, memory->size - key_size);
         break;
     case EVENT_ROW_STORY:
-        own_text(memory, row->is.story.what);
+        copy_text(memory, row->is.story.what);
         row->is.story.what = (const char *)memory->data;
         break;
     case EVENT_ROW_LIST:
@@ -101,7 +101,7 @@ static void own_row(struct delivery *delivery)
     case EVENT_ROW_VERDICT:
     case EVENT_ROW_CURSOR:
     case EVENT_ROW_SEGMENT:
-        assert(false && "rows of the ledger come with their packet");
+        assert(false && "ledger rows must have a packet");
     }
 }
 
@@ -115,7 +115,7 @@ bool delivery_add_row(struct delivery_queue *queue, uint64_t query, const struct
     if (packet)
         delivery->packet = packet_hold(packet);
     else
-        own_row(delivery);
+        copy_row(delivery);
     delivery->size_bytes = sizeof *delivery + (packet ? row->envelope.size : delivery->memory.size);
     uv_mutex_lock(&queue->lock);
     while (!queue->closing && (queue->count >= DELIVERY_COUNT_MAX || queue->bytes >= DELIVERY_BYTES_MAX))
@@ -144,7 +144,7 @@ bool delivery_next(struct delivery_queue *queue, struct event *ret_event)
             if (read(queue->descriptor, &counted, sizeof counted) != (ssize_t)sizeof counted)
                 abort();
         }
-        // Whoever waits goes on when there is room for many, not for each.
+        // Wake the producer only when the queue is half empty, to avoid a wake-up per row.
         if (queue->count <= DELIVERY_COUNT_MAX / 2 && queue->bytes <= DELIVERY_BYTES_MAX / 2)
             uv_cond_signal(&queue->taken);
     }

@@ -1,7 +1,7 @@
-// delivery.h - answers on their way from the store's thread to the loop, each with memory of its own.
+// delivery.h - queue of replies from the store thread to the event loop. Each entry owns its memory.
 //
-// A descriptor is readable while something waits. Rows wait for the loop when it falls behind, so that
-// an answer of a hundred megabytes never lies in memory whole; what settles writes never waits.
+// An eventfd is readable while the queue is not empty. Adding a row blocks when the loop falls behind, so a
+// large result is never in memory all at once. Write acknowledgements never block.
 #ifndef NODE_IO_STORE_DELIVERY_H
 #define NODE_IO_STORE_DELIVERY_H
 
@@ -10,7 +10,7 @@
 #include "node/io/store/packet.h"
 
 enum {
-    DELIVERY_COUNT_MAX = 128, // rows in wait
+    DELIVERY_COUNT_MAX = 128, // queue length at which adding a row blocks
     DELIVERY_BYTES_MAX = 1024 * 1024,
 };
 
@@ -20,7 +20,7 @@ struct delivery_queue {
     uv_mutex_t lock;
     uv_cond_t taken;
     struct delivery *first, *last; // owned
-    struct delivery *out;          // handed out last; owned
+    struct delivery *out;          // owned; the entry last returned by delivery_next
     size_t count;
     size_t bytes;
     int descriptor;
@@ -30,15 +30,15 @@ struct delivery_queue {
 void delivery_init(struct delivery_queue *queue);
 void delivery_deinit(struct delivery_queue *queue);
 
-// An event without pointers.
+// Queues an event, which must not contain pointers.
 void delivery_add(struct delivery_queue *queue, const struct event *event);
-// Waits while too many are in the queue; false once it is closing. `packet` may be NULL, else the row
-// points into it and it is held; without it everything the row points to is copied.
+// Queues a row, blocking while the queue is full. Returns false if the queue is closing. Takes a reference to
+// `packet`, which the row points into; if `packet` is NULL, copies the row's data.
 bool delivery_add_row(struct delivery_queue *queue, uint64_t query, const struct event_row *row,
                       struct packet *packet);
-// What it hands out lives until the next call.
+// Pops the next event, or returns false. The event's data is valid until the next call.
 bool delivery_next(struct delivery_queue *queue, struct event *ret_event);
-// From now on rows are refused and nobody waits.
+// Rejects further rows and wakes a blocked producer.
 void delivery_close(struct delivery_queue *queue);
 
 #endif

@@ -10,8 +10,8 @@ static struct digests_item *find(struct digests *digests, const char *job)
     return NULL;
 }
 
-// The bound before which nothing counts moves on with time: that changes nothing until it reaches the oldest
-// that did.
+// The lower bound from_ms advances with time. A cached digest stays valid until the bound passes the oldest
+// due time that it includes.
 bool digests_find(struct digests *digests, struct digests_item *item)
 {
     const struct digests_item *known = find(digests, item->job);

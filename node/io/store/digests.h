@@ -1,8 +1,8 @@
-// digests.h - the digests of jobs' records that were asked for lately.
+// digests.h - cache of recently computed anti-entropy digests, per job.
 //
-// When a node comes or goes, all others compare with the same keepers, within seconds. To work a digest out
-// is to read everything that the ledger knows of a job, so it is kept until something about the job is
-// written.
+// When a node joins or leaves, all other nodes compare digests with the same replicas within seconds.
+// Computing a digest reads the job's entire ledger, so the result is cached until the next write for that
+// job.
 #ifndef NODE_IO_STORE_DIGESTS_H
 #define NODE_IO_STORE_DIGESTS_H
 
@@ -12,21 +12,21 @@
 enum { DIGESTS_COUNT_MAX = 64 };
 
 struct digests_item {
-    char job[NAME_JOB_ROOM]; // "": free
-    int64_t moment_ms;       // from which windows are counted back
-    int64_t oldest_ms;       // due time that counted; INT64_MAX: none did
+    char job[NAME_JOB_ROOM]; // "" if the entry is unused
+    int64_t moment_ms;       // reference time from which the windows are counted back
+    int64_t oldest_ms;       // oldest due time included, or INT64_MAX if none
     struct message_windows windows;
 };
 
 struct digests {
     struct digests_item items[DIGESTS_COUNT_MAX];
-    size_t next; // is overwritten
+    size_t next; // next entry to evict
 };
 
-// Fills in the digests for the job, moment and from_ms of the item. False: they have to be worked out.
+// Looks up the item's job, moment_ms and from_ms, and fills in its digests. Returns false on a cache miss.
 bool digests_find(struct digests *digests, struct digests_item *item);
 void digests_put(struct digests *digests, const struct digests_item *item);
-void digests_forget(struct digests *digests, const char *job); // something about it was written
+void digests_forget(struct digests *digests, const char *job); // invalidates the job's entry after a write
 void digests_forget_all(struct digests *digests);
 
 #endif

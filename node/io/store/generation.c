@@ -12,26 +12,26 @@
 static const char name[] = "generation";
 
 enum {
-    PLACE_COUNT = 2,
-    PLACE_SIZE = 512, // what a disk writes whole
-    FILE_SIZE = PLACE_COUNT * PLACE_SIZE,
+    SLOT_COUNT = 2,
+    SLOT_SIZE = 512, // one disk sector, which is written atomically
+    FILE_SIZE = SLOT_COUNT * SLOT_SIZE,
 };
 
-// The number and its check, then zeros.
-static void encode(uint64_t number, uint8_t out[PLACE_SIZE])
+// Encodes a slot: the number, its checksum, then zero padding.
+static void encode(uint64_t number, uint8_t out[SLOT_SIZE])
 {
-    memset(out, 0, PLACE_SIZE);
+    memset(out, 0, SLOT_SIZE);
     bytes_store(number, out, sizeof number);
     struct hash check = hash_tagged("katydid-generation", bytes_of(out, sizeof number));
     memcpy(out + sizeof number, check.b, sizeof check.b);
 }
 
-static uint64_t decode(const uint8_t place[PLACE_SIZE])
+static uint64_t decode(const uint8_t slot[SLOT_SIZE])
 {
-    uint8_t expected[PLACE_SIZE];
-    uint64_t number = bytes_load(place, sizeof number);
+    uint8_t expected[SLOT_SIZE];
+    uint64_t number = bytes_load(slot, sizeof number);
     encode(number, expected);
-    return memcmp(place, expected, PLACE_SIZE) == 0 ? number : 0;
+    return memcmp(slot, expected, SLOT_SIZE) == 0 ? number : 0;
 }
 
 uint64_t generation_read(int directory)
@@ -41,24 +41,24 @@ uint64_t generation_read(int directory)
     int fd = openat(directory, name, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
     if (fd < 0)
         return 0;
-    bool is_whole = pread(fd, file, sizeof file, 0) == (ssize_t)sizeof file;
+    bool is_complete = pread(fd, file, sizeof file, 0) == (ssize_t)sizeof file;
     close(fd);
-    for (size_t i = 0; is_whole && i < PLACE_COUNT; i++)
-        highest = MAX_OF(highest, decode(file + i * PLACE_SIZE));
+    for (size_t i = 0; is_complete && i < SLOT_COUNT; i++)
+        highest = MAX_OF(highest, decode(file + i * SLOT_SIZE));
     return highest;
 }
 
-// A file of full size is overwritten where the older number stands; else it is made, both places at once.
+// Overwrites the older slot. Writes both slots if the file does not have its full size yet.
 static int write_number(int fd, uint64_t number)
 {
     uint8_t file[FILE_SIZE];
     struct stat status;
     if (fstat(fd, &status) != 0)
         return -errno;
-    bool is_there = status.st_size == FILE_SIZE;
-    size_t size = is_there ? PLACE_SIZE : FILE_SIZE;
-    off_t offset = is_there ? (off_t)(number >> MEMBER_GENERATION_CHANCE_BITS) % PLACE_COUNT * PLACE_SIZE : 0;
-    for (size_t at = 0; at < size; at += PLACE_SIZE)
+    bool exists = status.st_size == FILE_SIZE;
+    size_t size = exists ? SLOT_SIZE : FILE_SIZE;
+    off_t offset = exists ? (off_t)(number >> MEMBER_GENERATION_RANDOM_BITS) % SLOT_COUNT * SLOT_SIZE : 0;
+    for (size_t at = 0; at < size; at += SLOT_SIZE)
         encode(number, file + at);
     ssize_t written = pwrite(fd, file, size, offset);
     if (written != (ssize_t)size)

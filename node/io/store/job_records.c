@@ -40,15 +40,15 @@ int job_records_names(struct reading *reading, const struct effect_query *query,
 
 // --- the ids of a job's records ---
 
-struct found { // a row of the ledger
+struct found { // a row of the ledger table
     int64_t ledger;
-    int64_t at_ms; // as a signer dated it, so that it is the same on every disk
+    int64_t at_ms; // the signer's timestamp, which is the same on every node
 };
 
 struct rows {
     struct found *items; // owned
     size_t count, capacity;
-    int64_t oldest_ms; // due time; INT64_MAX: none
+    int64_t oldest_ms; // oldest due time found, or INT64_MAX if none
 };
 
 static void add_row(struct rows *rows, int64_t ledger, int64_t at_ms)
@@ -66,7 +66,8 @@ static int gather(struct database *database, const char *sql, const struct sql_v
     return outcome;
 }
 
-// Newest first; a run's end comes before its beginning, and what it said is dated like its end.
+// Collects the job's items, newest first, and their output segments. Segments get the time of their run's
+// latest item.
 static int gather_items(struct database *database, const char *job, int64_t from_ms, struct rows *rows)
 {
     static const char sql[] = "SELECT ledger, at, last, run FROM item WHERE job = ?1 AND last >= ?2 ORDER BY "
@@ -88,16 +89,16 @@ static int gather_items(struct database *database, const char *job, int64_t from
     return outcome;
 }
 
-struct named { // a record
+struct named { // id and window of one record
     uint8_t order;
     struct hash id;
     uint8_t window;
 };
 
-struct records {         // in the order in which they are offered
+struct records {         // sorted in the order in which they are offered to a peer
     struct named *items; // owned
     size_t count;
-    int64_t oldest_ms; // see rows
+    int64_t oldest_ms; // oldest due time included, as in struct rows
 };
 
 static int compare_rows(const void *a, const void *b)
@@ -109,17 +110,17 @@ static int compare_rows(const void *a, const void *b)
 
 static int compare_named(const void *a, const void *b)
 {
-    return memcmp(a, b, sizeof(struct named)); // bytes without gaps
+    return memcmp(a, b, sizeof(struct named)); // safe because the struct has no padding
 }
-_Static_assert(sizeof(struct named) == 2 + HASH_SIZE, "no gaps");
+_Static_assert(sizeof(struct named) == 2 + HASH_SIZE, "no padding");
 
 static uint8_t order_of(int64_t kind)
 {
     return kind == ENVELOPE_CLAIM ? 1 : kind == ENVELOPE_CURSOR ? 2 : 0;
 }
 
-// Adds it to the records, if it is there.
-static int name_row(struct database *database, int64_t ledger, uint8_t window, struct records *records)
+// Appends the id of a ledger row to `records`, if the row exists.
+static int add_record_id(struct database *database, int64_t ledger, uint8_t window, struct records *records)
 {
     int outcome;
     sqlite3_stmt *statement = database_prepare(database, "SELECT id, kind FROM ledger WHERE row = ?1",
@@ -133,8 +134,9 @@ static int name_row(struct database *database, int64_t ledger, uint8_t window, s
     return 0;
 }
 
-// A record of several items is as old as the newest of them.
-static int name_rows(struct database *database, struct rows *rows, int64_t moment_ms, struct records *records)
+// Converts rows to sorted record ids. A record with several items gets the time of the newest.
+static int add_record_ids(struct database *database, struct rows *rows, int64_t moment_ms,
+                          struct records *records)
 {
     int outcome = 0;
     records->items = base_alloc(rows->count + 1, sizeof *records->items);
@@ -144,7 +146,7 @@ static int name_rows(struct database *database, struct rows *rows, int64_t momen
         const struct found *row = &rows->items[i];
         if (!i || row->ledger != row[-1].ledger)
             outcome =
-                name_row(database, row->ledger, (uint8_t)message_window(moment_ms, row->at_ms), records);
+                add_record_id(database, row->ledger, (uint8_t)message_window(moment_ms, row->at_ms), records);
     }
     if (records->count)
         qsort(records->items, records->count, sizeof *records->items, compare_named);
@@ -156,19 +158,19 @@ static int find_records(struct database *database, const struct effect_query *qu
 {
     struct rows rows = {.oldest_ms = INT64_MAX};
     int outcome = gather_items(database, query->job, from_ms, &rows);
-    // Cursors are always new: one takes the place of an older one, wherever that was.
+    // Cursors always go in the newest window, because each replaces an older cursor of any age.
     if (!outcome)
         outcome = gather(database, "SELECT ledger, ?2 FROM cursor WHERE job = ?1",
                          SQL_VALUES(SQL_TEXT(query->job), SQL_NUMBER(INT64_MAX)), &rows);
     if (!outcome)
-        outcome = name_rows(database, &rows, query->until_ms, records);
+        outcome = add_record_ids(database, &rows, query->until_ms, records);
     free(rows.items);
     records->oldest_ms = rows.oldest_ms;
     return outcome;
 }
 
-// Of due times before it none counts: the latest of a time, and the due times of the nth item and of the nth
-// due time.
+// Finds the oldest due time to include: the latest of `since_ms`, the due time of the `limit`th newest item,
+// and the `keep_runs`th newest due time.
 static int find_start(struct database *database, const struct effect_query *query, int64_t *ret_from_ms)
 {
     static const char sql[] =
@@ -204,7 +206,8 @@ int job_records_ids(struct reading *reading, const struct effect_query *query)
     return outcome;
 }
 
-static int work_out(struct database *database, const struct effect_query *query, struct digests_item *item)
+static int compute_digests(struct database *database, const struct effect_query *query,
+                           struct digests_item *item)
 {
     CLEANUP(buffer_deinit) struct buffer ids = {0};
     struct records records = {0};
@@ -227,7 +230,7 @@ int job_records_digests(struct reading *reading, const struct effect_query *quer
     snprintf(item.job, sizeof item.job, "%s", query->job);
     int outcome = find_start(database, query, &item.windows.from_ms);
     if (!outcome && !digests_find(&database->digests, &item)) {
-        outcome = work_out(database, query, &item);
+        outcome = compute_digests(database, query, &item);
         if (!outcome)
             digests_put(&database->digests, &item);
     }

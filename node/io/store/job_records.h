@@ -1,26 +1,28 @@
-// job_records.h - which records of the ledger speak of a job: what two nodes compare of it
+// job_records.h - queries for the ledger records of a job, which nodes compare in anti-entropy
 // (node/core/replication/anti_entropy.h).
 #ifndef NODE_IO_STORE_JOB_RECORDS_H
 #define NODE_IO_STORE_JOB_RECORDS_H
 
 #include "node/io/store/reading.h"
 
-// EFFECT_QUERY_JOBS, one row. *ret_more: there are names beyond the limit.
+// Answers EFFECT_QUERY_JOBS with one row of job names. Sets `*ret_more` if the limit truncated the list.
 int job_records_names(struct reading *reading, const struct effect_query *query, bool *ret_more) WARN_UNUSED;
 
-// EFFECT_QUERY_IDS, one row. Bounded from the newest due time back, and never within one, so that equal sets
-// are cut alike, and as retain.h cuts them. A record counts while any of its items about the job is here, and
-// belongs to one window, by the newest time that it gives for the job; cursors to the first.
+// Answers EFFECT_QUERY_IDS with one row of record ids. The limit counts back from the newest due time and
+// never splits one, so equal sets are truncated alike, matching retain.h. A record is included while any of
+// its items for the job is stored. Its newest time for the job selects its window; cursors are in the first
+// window.
 int job_records_ids(struct reading *reading, const struct effect_query *query) WARN_UNUSED;
-// EFFECT_QUERY_DIGESTS, one row.
+// Answers EFFECT_QUERY_DIGESTS with one row of window digests.
 int job_records_digests(struct reading *reading, const struct effect_query *query) WARN_UNUSED;
 
-// EFFECT_QUERY_RECORDS: the first item stands for its record.
+// Answers EFFECT_QUERY_RECORDS. Each record is returned as the row of its first item.
 int job_records_find(struct reading *reading, const struct effect_query *query) WARN_UNUSED;
-// EFFECT_QUERY_MISSING, one row.
+// Answers EFFECT_QUERY_MISSING with one row: the ids that are absent or only partly stored.
 int job_records_missing(struct reading *reading, const struct effect_query *query) WARN_UNUSED;
 
-// The row of the ledger with this id, of HASH_SIZE bytes; *ret_ledger stays where there is none.
+// Finds the ledger row number of a record id (HASH_SIZE bytes). Leaves `*ret_ledger` unchanged if there is
+// none.
 int job_records_row(struct database *database, const uint8_t *id, int64_t *ret_ledger) WARN_UNUSED;
 
 #endif

@@ -33,7 +33,8 @@ static int load_kinds(struct reading *reading, enum envelope_kind first, enum en
     return outcome;
 }
 
-// What others rest on comes first: node records make the nodes that sign admissions and keys.
+// Loads records in dependency order. For example, node records precede the admissions and keys that those
+// nodes sign.
 static int load_records(struct reading *reading)
 {
     static const struct {
@@ -62,10 +63,11 @@ static int load_meta(struct reading *reading)
     return outcome;
 }
 
-// A claim is unsettled without a result: its own, or a range of them that says its due time went well. A
-// block of claims is unsettled until results cover as many due times as it counts.
+// A claim is open until it has its own result or a result range covers its due time. A block of claims is
+// open until results cover all its due times.
 #define RESULT_OF_CLAIM SERIES_SAME(r, i) " AND " SERIES_MEETS(r, i)
-// With an old one comes what else bears on its due time: the runs it was handed over to, and its parts.
+// Selects recent items and open claims. For an old open claim, also selects the other runs and the tasks of
+// its due time.
 static const char RECENT_OR_UNSETTLED[] =
     "WITH found AS MATERIALIZED (SELECT ledger, position, job, target, cause, last, at < ?1 AND last < ?1 "
     "AND count = 1 AS is_old FROM item i WHERE at >= ?1 OR last >= ?1 OR kind = 64 AND ("
@@ -79,9 +81,9 @@ static const char RECENT_OR_UNSETTLED[] =
     "item_job ON b.job = f.job AND b.last = f.last WHERE f.is_old AND b.cause IS f.cause AND b.count = 1 AND "
     "(b.kind IN (64, 66) OR b.target != f.target)";
 
-// Recent is counted back from the last due time known where that lies before the clock's time: a node
-// that was off for a week, or whose clock fell back, still learns what it did last. Where that clock and the
-// last due time are both wrong, the few newest items reach back to when it was right.
+// Loads recent items and open claims. "Recent" counts back from the earlier of now and the last stored due
+// time, so a node that was off for a week still loads its last runs. The newest 512 items are always loaded,
+// in case both times are wrong.
 static int load_items(struct reading *reading, int64_t wall_ms)
 {
     static const char few[] = "SELECT MIN(last) FROM (SELECT last FROM item ORDER BY last DESC LIMIT 512)";
@@ -106,14 +108,15 @@ int lookup_load(struct database *database, int64_t wall_ms, const struct reading
     return reading_finish(&reading, outcome);
 }
 
-// Who has a key can fill a store with due times that all overlap, and then ask for them.
+// Enforces the work limit of a query. A malicious node could otherwise store many overlapping ranges and then
+// query them.
 static int count_work(struct reading *reading, sqlite3_stmt *statement, int outcome)
 {
     if (outcome)
         return outcome;
     reading->step_count += (uint64_t)sqlite3_stmt_status(statement, SQLITE_STMTSTATUS_VM_STEP, true);
     return reading->step_count > LOOKUP_STEP_COUNT_MAX || reading->count > LOOKUP_ITEM_COUNT_MAX
-               ? STORE_TOO_MUCH
+               ? STORE_TOO_COSTLY
                : 0;
 }
 
@@ -121,18 +124,19 @@ static sqlite3_stmt *prepare_series(struct reading *reading, const char *sql, co
 {
     sqlite3_stmt *statement = database_prepare(reading->database, sql, SQL_VALUES(SERIES_VALUES(series)));
     if (statement)
-        (void)sqlite3_stmt_status(statement, SQLITE_STMTSTATUS_VM_STEP, true); // of others who used it
+        // Reset the step counter from earlier uses
+        (void)sqlite3_stmt_status(statement, SQLITE_STMTSTATUS_VM_STEP, true);
     return statement;
 }
 
 static int gather_series(struct reading *reading, const struct series *series)
 {
-    static const char with_parts[] =
-        "SELECT ledger, position, run FROM item WHERE" SERIES_KIN "AND" SERIES_NEAR
-        "UNION ALL SELECT ledger, position, run FROM item INDEXED BY item_long WHERE" SERIES_KIN
+    static const char with_tasks[] =
+        "SELECT ledger, position, run FROM item WHERE" SERIES_ANY_TARGET "AND" SERIES_NEAR
+        "UNION ALL SELECT ledger, position, run FROM item INDEXED BY item_long WHERE" SERIES_ANY_TARGET
         "AND" SERIES_FAR;
     sqlite3_stmt *statement =
-        prepare_series(reading, node_id_is_zero(&series->first.target) ? with_parts : SERIES_ITEMS, series);
+        prepare_series(reading, node_id_is_zero(&series->first.target) ? with_tasks : SERIES_ITEMS, series);
     return count_work(reading, statement, reading_gather(reading, statement));
 }
 
@@ -149,39 +153,39 @@ static int is_ok(struct reading *reading, const struct series *series, bool *ret
     return count_work(reading, statement, outcome);
 }
 
-// A walk through items from the newest due time back, which lists at most `limit` due times; a stretch counts
-// as one. What overlaps a listed one belongs to it.
+// State of a scan over items, newest first, that lists at most `limit` due times. A range counts as one, and
+// items that overlap a listed due time belong to it.
 struct walk {
     const struct effect_query *query;
-    bool sees_all;       // items between the query's times; else those of a listed one are looked up
-    struct series *open; // owned: listed ones that the walk has not left behind
+    bool sees_all; // the scan visits every item in the time range; otherwise items are looked up per due time
+    struct series *open; // owned; listed due times that later items may still overlap
     size_t open_count, open_capacity;
-    size_t listed_count;  // one above the limit: there are more
-    struct series looked; // the last whole that was looked for
+    size_t listed_count;  // limit + 1 if there are more results
+    struct series looked; // the last fan-out run looked up; `is_found` caches the result
     bool is_found;
 };
 
-// A part stands for its whole. What names a node is a part where there is a whole, else of a job on each
-// node.
-static int go_to_whole(struct reading *reading, struct walk *walk, struct series *series)
+// Replaces a task's series with that of its fan-out run. An item that targets a node is a task if such a run
+// exists; otherwise its job runs on every node.
+static int resolve_fanout(struct reading *reading, struct walk *walk, struct series *series)
 {
     static const char sql[] = "SELECT 1 FROM item WHERE" SERIES_IS "AND last = ?8 AND kind <> 67 LIMIT 1";
-    struct series whole = *series;
-    bool is_part = parts_place_of(&series->first.target).number;
-    whole.first.target = (struct node_id){{0}};
-    if (!is_part && !node_id_is_zero(&series->first.target)) {
-        if (walk->looked.last_ms != whole.last_ms || !series_overlap(&walk->looked, &whole)) {
+    struct series parent = *series;
+    bool is_task = parts_place_of(&series->first.target).number;
+    parent.first.target = (struct node_id){{0}};
+    if (!is_task && !node_id_is_zero(&series->first.target)) {
+        if (walk->looked.last_ms != parent.last_ms || !series_overlap(&walk->looked, &parent)) {
             int64_t found = 0;
-            int outcome = database_number(reading->database, sql, SQL_VALUES(SERIES_VALUES(&whole)), &found);
+            int outcome = database_number(reading->database, sql, SQL_VALUES(SERIES_VALUES(&parent)), &found);
             if (outcome)
                 return outcome;
-            walk->looked = whole;
+            walk->looked = parent;
             walk->is_found = found;
         }
-        is_part = walk->is_found;
+        is_task = walk->is_found;
     }
-    if (is_part)
-        *series = whole;
+    if (is_task)
+        *series = parent;
     return 0;
 }
 
@@ -224,10 +228,10 @@ static int walk_items(struct reading *reading, struct walk *walk, sqlite3_stmt *
     while (!outcome && !*ret_more && database_next(reading->database, statement, &outcome)) {
         struct series series;
         series_read(statement, &series);
-        outcome = go_to_whole(reading, walk, &series);
+        outcome = resolve_fanout(reading, walk, &series);
         if (!outcome && !is_listed(walk, &series))
             outcome = list(reading, walk, &series);
-        reading->step_count += walk->open_count / 8; // a comparison costs less than a step
+        reading->step_count += walk->open_count / 8; // a comparison is cheaper than a SQLite step
         outcome = count_work(reading, statement, outcome);
         *ret_more = walk->listed_count > walk->query->limit;
         if (walk->sees_all && !*ret_more)
@@ -244,7 +248,8 @@ static int walk_items(struct reading *reading, struct walk *walk, sqlite3_stmt *
 #define OVERLAPPING  "last >= ?2 AND first <= ?3"
 #define NEWEST_FIRST " ORDER BY last DESC, first"
 
-// The index goes by the last due time. Who asks about last week is not to walk through all that came since.
+// The index is ordered by last due time. These bounds keep a query for an old period from scanning all newer
+// items.
 #define ENDS_NEAR OVERLAPPING " AND last <= MIN(?3, 1 << 62) + " SERIES_LONG_MS
 #define ENDS_FAR                                                                                             \
     OVERLAPPING " AND last - first > " SERIES_LONG_MS " AND last > MIN(?3, 1 << 62) + " SERIES_LONG_MS
@@ -270,7 +275,7 @@ static int answer_runs(struct reading *reading, const struct effect_query *query
                       ret_more);
 }
 
-// Parts of a due time have targets of their own, and do not say how it went.
+// Collects the last success and the latest failures of a job. Tasks have their own targets and are excluded.
 static int answer_ends(struct reading *reading, const struct effect_query *query)
 {
 #define ENDS                                                                                                 \
@@ -284,13 +289,13 @@ static int answer_ends(struct reading *reading, const struct effect_query *query
     return outcome ? outcome : gather(reading, wrong, values);
 }
 
-struct search { // for runs with ids from `low` to `high`
+struct search { // a search for runs with ids from `low` to `high`
     struct run_id low, high;
-    struct series *found; // their due times, each once
+    struct series *found; // distinct due times of the matching runs
     size_t count, limit;
 };
 
-static void look(struct search *search, struct ledger_occurrence due, int64_t due_ms, struct run_id run)
+static void match_run(struct search *search, struct ledger_occurrence due, int64_t due_ms, struct run_id run)
 {
     if (memcmp(&run, &search->low, sizeof run) < 0 || memcmp(&run, &search->high, sizeof run) > 0)
         return;
@@ -309,13 +314,12 @@ static bool search_row(void *context, const struct event_row *row, struct packet
     struct row_run run;
     (void)packet;
     for (uint32_t i = 1; row_run(row, i, &run); i++)
-        look(search, *row_occurrence(row), run.due_ms, run.id);
+        match_run(search, *row_occurrence(row), run.due_ms, run.id);
     return search->count < search->limit;
 }
 
-// All runs but the first of a block of claims or a range of results have no row of their own. Their ids
-// follow from their due times, so they are not stored: a person's question for one of them is rare, and
-// computing the ids of all that is kept takes a moment.
+// Searches claim blocks and result ranges for a run id. Only their first run is indexed, so the other ids are
+// recomputed from the due times. That is slow, but such queries are rare.
 static int search_ranges(struct database *database, struct search *search)
 {
     static const char sql[] = "SELECT ledger, position FROM item INDEXED BY item_range WHERE count > 1 AND "
@@ -325,7 +329,8 @@ static int search_ranges(struct database *database, struct search *search)
     return reading_finish(&reading, outcome);
 }
 
-// The ids that begin with a prefix of hex digits lie between it filled up with 0 and with f.
+// Converts a hex prefix to an id range by padding it with 0 and with f. Returns false if the prefix is
+// invalid.
 static bool prefix_bounds(const char *prefix, struct run_id *ret_low, struct run_id *ret_high)
 {
     char low[2 * RUN_ID_SIZE + 1], high[2 * RUN_ID_SIZE + 1];
@@ -379,7 +384,7 @@ static int answer_segments(struct reading *reading, const struct effect_query *q
     return outcome;
 }
 
-static void read_story(sqlite3_stmt *statement, struct event_row *ret_row)
+static void read_log_entry(sqlite3_stmt *statement, struct event_row *ret_row)
 {
     *ret_row = (struct event_row){.kind = EVENT_ROW_STORY};
     struct event_story *story = &ret_row->is.story;
@@ -391,13 +396,14 @@ static void read_story(sqlite3_stmt *statement, struct event_row *ret_row)
     story->what = (const char *)sqlite3_column_text(statement, 4);
 }
 
-// A stamp is unix milliseconds << 16 | counter. Whoever asks may say any time.
+// Converts a wall time to a stamp (unix ms << 16 | counter), clamping untrusted input. Returns `none` for
+// time 0.
 static int64_t stamp_bound(int64_t wall_ms, int64_t none, int64_t counter)
 {
     return wall_ms ? MAX_OF(MIN_OF(wall_ms, INT64_MAX >> 16), 0) << 16 | counter : none;
 }
 
-static int answer_story(struct reading *reading, const struct effect_query *query, bool *ret_more)
+static int answer_event_log(struct reading *reading, const struct effect_query *query, bool *ret_more)
 {
     static const char of_all[] = "SELECT stamp, job, occurrence, node, what FROM story WHERE stamp >= ?2 AND "
                                  "stamp <= ?3 ORDER BY stamp, row LIMIT ?4";
@@ -413,7 +419,7 @@ static int answer_story(struct reading *reading, const struct effect_query *quer
     while (!reading->stopped && !*ret_more && database_next(reading->database, statement, &outcome)) {
         struct event_row row;
         *ret_more = count++ == query->limit;
-        read_story(statement, &row);
+        read_log_entry(statement, &row);
         if (!*ret_more)
             reading_emit(reading, &row, NULL);
     }
@@ -433,7 +439,7 @@ static int answer_by_kind(struct reading *reading, const struct effect_query *qu
     case EFFECT_QUERY_SEGMENTS:
         return answer_segments(reading, query, ret_more);
     case EFFECT_QUERY_STORY:
-        return answer_story(reading, query, ret_more);
+        return answer_event_log(reading, query, ret_more);
     case EFFECT_QUERY_CAUSE:
         return gather(reading, "SELECT ledger, position FROM item WHERE cause = ?1",
                       SQL_VALUES(SQL_HASH(query->cause)));
@@ -449,10 +455,10 @@ static int answer_by_kind(struct reading *reading, const struct effect_query *qu
         return job_records_missing(reading, query);
     case EFFECT_QUERY_ENDS:
         return answer_ends(reading, query);
-    case EFFECT_QUERY_SPACE: // for who knows the disk: store.c
+    case EFFECT_QUERY_SPACE: // handled in store.c
         return 0;
     }
-    assert(false && "a kind of query the store does not know");
+    assert(false && "unknown query kind");
     return 0;
 }
 

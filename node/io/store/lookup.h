@@ -1,23 +1,24 @@
-// lookup.h - answers questions: finds the items, decodes their records once each, hands out rows.
+// lookup.h - executes store queries: finds the matching items, decodes each record once, and emits rows.
 #ifndef NODE_IO_STORE_LOOKUP_H
 #define NODE_IO_STORE_LOOKUP_H
 
 #include "node/io/store/reading.h"
 
 enum {
-    LOOKUP_LIMIT_MAX = 10000,                 // due times, segments or lines in one answer
-    LOOKUP_STEP_COUNT_MAX = 50 * 1000 * 1000, // of SQLite, to look up what belongs to them: a few seconds
+    LOOKUP_LIMIT_MAX = 10000, // maximum number of due times, segments or event-log entries per reply
+    LOOKUP_STEP_COUNT_MAX = 50 * 1000 * 1000, // SQLite VM steps allowed per query; a few seconds of work
     LOOKUP_ITEM_COUNT_MAX = 256 * 1024,
-    LOOKUP_RANGE_COUNT_MAX = 20000, // newest blocks and ranges in which a run is looked for
+    // Number of the newest claim blocks and result ranges searched for a run id
+    LOOKUP_RANGE_COUNT_MAX = 20000,
     LOOKUP_RECENT_MS = 2 * 3600 * 1000,
 };
 
-// Everything a node must know at its start; see store_start. Returns what database_run returns.
+// Emits everything that a node loads at startup (see store_start). Returns 0 or an error of database_run.
 int lookup_load(struct database *database, int64_t wall_ms, const struct reading_sink *sink) WARN_UNUSED;
 
-// Items come with all others of the same due times, and of their parts (proto/parts.h), which the limit
-// does not count. *ret_more: the limit cut the answer.
-// STORE_TOO_MUCH: it was given up, and nothing is told.
+// Runs a query. Each item comes with all other items of the same due times and of their tasks
+// (proto/parts.h); these do not count towards the limit. Sets `*ret_more` if the limit truncated the result.
+// Returns STORE_TOO_COSTLY, without rows, if the query is too expensive.
 int lookup_query(struct database *database, const struct effect_query *query, const struct reading_sink *sink,
                  bool *ret_more) WARN_UNUSED;
 

@@ -10,7 +10,7 @@ static int decode(struct packet *packet)
 struct packet *packet_new(struct buffer *envelope, const struct hash *record)
 {
     struct packet *packet = base_alloc(1, sizeof *packet);
-    atomic_init(&packet->holders, 1);
+    atomic_init(&packet->ref_count, 1);
     packet->memory = *envelope;
     *envelope = (struct buffer){0};
     packet->record = *record;
@@ -23,13 +23,13 @@ struct packet *packet_new(struct buffer *envelope, const struct hash *record)
 
 struct packet *packet_hold(struct packet *packet)
 {
-    atomic_fetch_add(&packet->holders, 1);
+    atomic_fetch_add(&packet->ref_count, 1);
     return packet;
 }
 
 void packet_release(struct packet *packet)
 {
-    if (!packet || atomic_fetch_sub(&packet->holders, 1) > 1)
+    if (!packet || atomic_fetch_sub(&packet->ref_count, 1) > 1)
         return;
     arena_deinit(&packet->arena);
     buffer_deinit(&packet->memory);

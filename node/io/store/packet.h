@@ -1,6 +1,6 @@
-// packet.h - one signed record of the ledger, decoded: shared by all rows that speak of its items.
+// packet.h - a decoded signed ledger record, shared by the rows of all its items.
 //
-// Made by the store's thread, given back by the loop: the count of holders is atomic.
+// The store thread creates it and the event loop releases it, so the reference count is atomic.
 #ifndef NODE_IO_STORE_PACKET_H
 #define NODE_IO_STORE_PACKET_H
 
@@ -10,21 +10,21 @@
 #include "proto/envelope.h"
 
 struct packet {
-    atomic_uint holders;
+    atomic_uint ref_count;
     struct arena arena;
-    struct buffer memory; // of the envelope
+    struct buffer memory; // the encoded envelope
     struct envelope envelope;
     struct hash record;
     struct row_list items;
 };
 
-// Takes the buffer over, whatever comes of it. NULL when it is no record of the ledger this build can
-// read. The caller holds it once.
+// Decodes a record and returns it with one reference, or NULL if it is not a valid ledger record. Always
+// takes ownership of `envelope`.
 struct packet *packet_new(struct buffer *envelope, const struct hash *record) WARN_UNUSED;
 struct packet *packet_hold(struct packet *packet);
-void packet_release(struct packet *packet); // NULL is fine
+void packet_release(struct packet *packet); // accepts NULL
 
-// The row of one item; lives as long as the packet.
+// Fills in the row for item `index`. The row is valid as long as the packet.
 void packet_row(const struct packet *packet, size_t index, struct event_row *ret_row);
 
 #endif

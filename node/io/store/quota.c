@@ -5,11 +5,11 @@
 
 #include "node/io/store/series.h"
 
-enum { MINUTE_LONG = -1 }; // of what spans several
+enum { MINUTE_LONG = -1 }; // pseudo-minute for items that span more than a minute
 
 void quota_deinit(struct quota *quota)
 {
-    free(quota->places);
+    free(quota->entries);
     *quota = (struct quota){0};
 }
 
@@ -27,35 +27,36 @@ static uint64_t key_of(const struct node_id *signer, const struct series *series
     return key;
 }
 
-static struct quota_place *find_place(struct quota *quota, uint64_t key)
+static struct quota_entry *find_entry(struct quota *quota, uint64_t key)
 {
-    struct quota_place *first = &quota->places[key % (QUOTA_PLACE_COUNT / QUOTA_WAY_COUNT) * QUOTA_WAY_COUNT];
-    struct quota_place *least = first;
-    for (struct quota_place *place = first; place < first + QUOTA_WAY_COUNT; place++) {
-        if (place->key == key)
-            return place;
-        if (place->count < least->count)
-            least = place;
+    struct quota_entry *first =
+        &quota->entries[key % (QUOTA_ENTRY_COUNT / QUOTA_WAY_COUNT) * QUOTA_WAY_COUNT];
+    struct quota_entry *lowest = first;
+    for (struct quota_entry *entry = first; entry < first + QUOTA_WAY_COUNT; entry++) {
+        if (entry->key == key)
+            return entry;
+        if (entry->count < lowest->count)
+            lowest = entry;
     }
-    *least = (struct quota_place){.key = key};
-    return least;
+    *lowest = (struct quota_entry){.key = key};
+    return lowest;
 }
 
-static void fade(struct quota *quota)
+static void decay(struct quota *quota)
 {
-    quota->said = 0;
-    for (size_t i = 0; i < QUOTA_PLACE_COUNT; i++)
-        quota->places[i].count /= 2;
+    quota->item_count = 0;
+    for (size_t i = 0; i < QUOTA_ENTRY_COUNT; i++)
+        quota->entries[i].count /= 2;
 }
 
-bool quota_take(struct quota *quota, const struct node_id *signer, const struct series *series)
+bool quota_consume(struct quota *quota, const struct node_id *signer, const struct series *series)
 {
-    if (!quota->places)
-        quota->places = base_alloc(QUOTA_PLACE_COUNT, sizeof *quota->places);
-    if (++quota->said >= QUOTA_FADE_COUNT)
-        fade(quota);
-    struct quota_place *place = find_place(quota, key_of(signer, series));
-    bool has_room = place->count < QUOTA_COUNT_MAX;
-    place->count += has_room;
-    return has_room;
+    if (!quota->entries)
+        quota->entries = base_alloc(QUOTA_ENTRY_COUNT, sizeof *quota->entries);
+    if (++quota->item_count >= QUOTA_FADE_COUNT)
+        decay(quota);
+    struct quota_entry *entry = find_entry(quota, key_of(signer, series));
+    bool is_allowed = entry->count < QUOTA_COUNT_MAX;
+    entry->count += is_allowed;
+    return is_allowed;
 }

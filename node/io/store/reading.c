@@ -33,7 +33,7 @@ bool reading_unpack(struct bytes packed, size_t size, struct buffer *out)
     return out->size;
 }
 
-// *ret_packet is NULL when the record went in the meantime.
+// Loads and decodes a ledger record. Leaves `*ret_packet` NULL if the record has been deleted.
 static int fetch(struct reading *reading, int64_t ledger, struct packet **ret_packet)
 {
     int outcome;
@@ -59,7 +59,7 @@ static int fetch(struct reading *reading, int64_t ledger, struct packet **ret_pa
 void reading_emit(struct reading *reading, const struct event_row *row, struct packet *packet)
 {
     if (!reading->stopped)
-        reading->stopped = !reading->sink->take(reading->sink->context, row, packet);
+        reading->stopped = !reading->sink->on_row(reading->sink->context, row, packet);
 }
 
 int reading_finish(struct reading *reading, int outcome)

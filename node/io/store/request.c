@@ -8,8 +8,9 @@ static size_t text_size(const char *text)
     return text ? strlen(text) + 1 : 0;
 }
 
-// Room for all is made first: a buffer that grew would move what is pointed to. NULL where there is nothing.
-static const void *own(struct buffer *memory, const void *data, size_t size)
+// Copies `data` into `memory` and returns the copy, or NULL if `size` is 0. The buffer must be preallocated
+// so that earlier copies do not move.
+static const void *copy_into(struct buffer *memory, const void *data, size_t size)
 {
     assert(size <= memory->capacity - memory->size);
     buffer_add(memory, data, size);
@@ -26,11 +27,11 @@ struct request *request_new_write(const struct effect_write *write)
     GROW(memory->data, write->envelope.size + write->value.size + key_size + job_size + what_size,
          memory->capacity);
     *copy = *write;
-    copy->envelope.data = own(memory, write->envelope.data, write->envelope.size);
-    copy->value.data = own(memory, write->value.data, write->value.size);
-    copy->key = own(memory, write->key, key_size);
-    copy->job = own(memory, write->job, job_size);
-    copy->story.what = own(memory, write->story.what, what_size);
+    copy->envelope.data = copy_into(memory, write->envelope.data, write->envelope.size);
+    copy->value.data = copy_into(memory, write->value.data, write->value.size);
+    copy->key = copy_into(memory, write->key, key_size);
+    copy->job = copy_into(memory, write->job, job_size);
+    copy->story.what = copy_into(memory, write->story.what, what_size);
     request->size_bytes = sizeof *request + memory->size;
     return request;
 }
@@ -43,8 +44,8 @@ struct request *request_new_query(const struct effect_query *query)
     GROW(memory->data, query->ids.size + text_size(job), memory->capacity);
     request->is_query = true;
     request->query = *query;
-    request->query.ids.data = own(memory, query->ids.data, query->ids.size);
-    request->query.job = own(memory, job, text_size(job));
+    request->query.ids.data = copy_into(memory, query->ids.data, query->ids.size);
+    request->query.job = copy_into(memory, job, text_size(job));
     return request;
 }
 
@@ -62,7 +63,7 @@ void request_add(struct request_list *list, struct request *request)
     request_move(&(struct request_list){request, request}, list);
 }
 
-struct request *request_take(struct request_list *list)
+struct request *request_pop(struct request_list *list)
 {
     struct request *request = list->first;
     if (!request)
@@ -88,6 +89,6 @@ void request_move(struct request_list *from, struct request_list *to)
 void request_drop_all(struct request_list *list)
 {
     struct request *request;
-    while ((request = request_take(list)))
+    while ((request = request_pop(list)))
         request_free(request);
 }

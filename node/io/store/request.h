@@ -1,4 +1,4 @@
-// request.h - copies of what the loop asked of the store, on their way to its thread.
+// request.h - deep copies of writes and queries, queued for the store thread.
 #ifndef NODE_IO_STORE_REQUEST_H
 #define NODE_IO_STORE_REQUEST_H
 
@@ -7,13 +7,13 @@
 struct request {
     struct request *next;
     bool is_query;
-    bool is_refused; // a write without content any more, only its ticket has to be told
+    bool is_refused; // a refused write whose content is freed; only its ticket remains to be reported
     union {
         struct effect_write write;
         struct effect_query query;
     };
-    size_t size_bytes;    // of a write: what it holds
-    struct buffer memory; // what write and query point into
+    size_t size_bytes;    // memory used by a write
+    struct buffer memory; // data that `write` or `query` points to
 };
 
 struct request_list {
@@ -25,8 +25,8 @@ struct request *request_new_query(const struct effect_query *query) WARN_UNUSED;
 void request_free(struct request *request);
 
 void request_add(struct request_list *list, struct request *request);
-struct request *request_take(struct request_list *list); // the first, NULL when empty
-// Moves everything to the end of `to`.
+struct request *request_pop(struct request_list *list); // pops the first request, or returns NULL
+// Moves all requests to the end of `to`.
 void request_move(struct request_list *from, struct request_list *to);
 void request_drop_all(struct request_list *list);
 

@@ -8,12 +8,12 @@
 #include "node/io/store/writer.h"
 
 enum {
-    BATCH_COUNT = 128, // due times
+    BATCH_COUNT = 128, // due times deleted per batch
     BATCH_ITEM_COUNT = 500,
-    BATCH_SEGMENT_COUNT = 16, // a quarter of a mebibyte
+    BATCH_SEGMENT_COUNT = 16, // about 256 KiB of output
 };
 
-// Of an item `i`: it is no claim, or something that is none covers it.
+// ENDED is true for item `i` if it is not a claim, or if a result or skip record covers it.
 #define NEAR_END SERIES_SAME(e, i) " AND " SERIES_MEETS(e, i)
 #define FAR_END                                                                                              \
     "e.first <= i.last AND e.last > i.last + " SERIES_LONG_MS " AND e.last - e.first > " SERIES_LONG_MS      \
@@ -22,10 +22,10 @@ enum {
     "(kind <> 64 OR EXISTS (SELECT 1 FROM item e WHERE e.kind <> 64 AND " NEAR_END                           \
     ") OR EXISTS (SELECT 1 FROM item e INDEXED BY item_long WHERE e.kind <> 64 AND " FAR_END "))"
 
-// Output whose run is forgotten belongs to the job NULL.
+// The job of segment `s`, or NULL if its run has been deleted.
 #define JOB_OF_SEGMENT "(SELECT job FROM item WHERE run = s.run LIMIT 1)"
 
-struct reference { // of an item or segment
+struct reference { // location of an item or segment
     int64_t ledger;
     int64_t position;
     bool has_run;
@@ -38,7 +38,7 @@ struct references {
     size_t capacity;
 };
 
-// Rows of (ledger, position[, run]); gathered before anything is deleted under the statement's feet.
+// Collects rows of (ledger, position[, run]), so that nothing is deleted while the statement is running.
 static int gather(struct database *database, sqlite3_stmt *statement, struct references *out)
 {
     int outcome;
@@ -52,7 +52,7 @@ static int gather(struct database *database, sqlite3_stmt *statement, struct ref
     return outcome;
 }
 
-// Deletes by `sql` each row that the statement names, and its record when that was the last.
+// Runs the DELETE `sql` for each row of `statement`, and deletes records that become empty.
 static int drop_rows(struct database *database, sqlite3_stmt *statement, const char *sql,
                      struct references *out)
 {
@@ -79,7 +79,7 @@ static int drop_segments(struct database *database, const char *sql, const struc
     return outcome;
 }
 
-// Drops the items that the rows of `sql` name, and the output of runs that have no item left.
+// Deletes the items that `sql` selects, and the output of runs that have no items left.
 static int drop_items(struct database *database, const char *sql, const struct sql_value *values)
 {
     static const char output[] = "SELECT ledger, position FROM segment WHERE run = ?1 AND NOT EXISTS (SELECT "
@@ -121,9 +121,9 @@ bool retain_is_done(const struct retain_task *task)
     return task->from_ms >= task->cut_ms;
 }
 
-// The end of a part of about `count` items that starts where the task stands; no stretch straddles it.
-static int find_part(struct database *database, const struct retain_task *task, int64_t count,
-                     int64_t *ret_end_ms)
+// Finds the end time of the next batch of about `count` items, such that no range crosses it.
+static int find_batch_end(struct database *database, const struct retain_task *task, int64_t count,
+                          int64_t *ret_end_ms)
 {
     static const char nth[] =
         "SELECT last FROM item WHERE job = ?1 AND last >= ?2 ORDER BY last LIMIT 1 OFFSET ?3";
@@ -145,7 +145,7 @@ static int find_part(struct database *database, const struct retain_task *task, 
     return outcome;
 }
 
-// A part that a long stretch straddles from its very start is made larger, up to the whole.
+// Deletes one batch. Enlarges the batch as needed if a long range crosses its end.
 static int step(struct database *database, struct retain_task *task)
 {
     static const char part[] =
@@ -153,13 +153,13 @@ static int step(struct database *database, struct retain_task *task)
     int64_t end_ms = task->from_ms;
     int outcome = 0;
     for (int64_t count = BATCH_ITEM_COUNT; !outcome && end_ms <= task->from_ms; count *= 4) {
-        outcome = find_part(database, task, count, &end_ms);
+        outcome = find_batch_end(database, task, count, &end_ms);
         if (count > INT32_MAX)
             break;
     }
     if (outcome)
         return outcome;
-    if (end_ms <= task->from_ms) { // a stretch reaches from before the oldest to beyond the cut: it stays
+    if (end_ms <= task->from_ms) { // one range spans the whole period, so nothing can be deleted
         task->from_ms = task->cut_ms;
         return 0;
     }
@@ -182,18 +182,18 @@ int retain_step(struct database *database, struct retain_task *task)
     return outcome;
 }
 
-// Of the job that has most: one that talks all day does not push out what a rare one said. An eighth of it at
-// once, because finding out who that is reads all of them.
+// Deletes the oldest output of the job with the most output, so that a verbose job does not displace quiet
+// ones. Deletes an eighth at a time, because finding that job scans all segments.
 static int drop_oldest_output(struct database *database, size_t *ret_count)
 {
-    static const char loudest[] =
+    static const char largest[] =
         "SELECT " JOB_OF_SEGMENT " AS speaker, COUNT(*) FROM segment s JOIN ledger l ON l.row = s.ledger "
         "GROUP BY speaker ORDER BY SUM(l.size) DESC LIMIT 1";
     static const char oldest[] = "SELECT ledger, position FROM segment s WHERE " JOB_OF_SEGMENT
                                  " IS ?1 ORDER BY ledger, position LIMIT ?2";
     char job[NAME_JOB_ROOM];
     int outcome;
-    sqlite3_stmt *statement = database_prepare(database, loudest, NULL);
+    sqlite3_stmt *statement = database_prepare(database, largest, NULL);
     if (!database_next(database, statement, &outcome))
         return outcome;
     bool is_known = sqlite3_column_type(statement, 0) != SQLITE_NULL;
@@ -235,9 +235,9 @@ static int used_bytes(struct database *database, uint64_t *ret_used, uint64_t *r
     return outcome;
 }
 
-// From seven eighths down to three quarters: until the next sweep an eighth may come (COMMIT_SWEEP_PART), and
-// the file, which grows only when no page in it is free, stays below the bound.
-static int make_room(struct database *database, uint64_t size_max_bytes, uint64_t *dropped)
+// Above 7/8 of the size limit, deletes data down to 3/4. At most 1/8 is written before the next sweep
+// (COMMIT_SWEEP_PART), so the file stays within the limit.
+static int enforce_size_limit(struct database *database, uint64_t size_max_bytes, uint64_t *dropped)
 {
     uint64_t used = 0, unused = 0;
     int outcome = used_bytes(database, &used, &unused);
@@ -256,8 +256,8 @@ static int make_room(struct database *database, uint64_t size_max_bytes, uint64_
     return outcome;
 }
 
-// Freed pages are used again; the file shrinks only when a third of it lies empty, for shrinking moves
-// pages and flash wears.
+// Shrinks the file only when a third of it is free. Free pages are reused anyway, and moving pages wears
+// flash storage.
 static int shrink(struct database *database)
 {
     const uint64_t worth_it = 256 * (uint64_t)DATABASE_PAGE_SIZE;
@@ -271,18 +271,18 @@ static int shrink(struct database *database)
     return outcome;
 }
 
-static int drop_overtaken(struct database *database)
+static int drop_obsolete(struct database *database)
 {
     static const char cursors[] =
         "DELETE FROM ledger WHERE kind = 68 AND row NOT IN (SELECT ledger FROM cursor)";
-    static const char stories[] =
+    static const char event_log[] =
         "DELETE FROM story WHERE row <= (SELECT MAX(row) FROM story) - ?1 OR stamp < (SELECT MIN(stamp) FROM "
         "(SELECT stamp FROM story ORDER BY row DESC LIMIT 100)) - ?2";
-    const int64_t age = (int64_t)RETAIN_STORY_DAYS * 24 * 3600 * 1000 << 16; // between stamps
+    const int64_t age = (int64_t)RETAIN_STORY_DAYS * 24 * 3600 * 1000 << 16; // in stamp units
     int outcome = database_run(database, cursors, NULL);
     if (outcome)
         return outcome;
-    return database_run(database, stories, SQL_VALUES(SQL_NUMBER(RETAIN_STORY_COUNT_MAX), SQL_NUMBER(age)));
+    return database_run(database, event_log, SQL_VALUES(SQL_NUMBER(RETAIN_STORY_COUNT_MAX), SQL_NUMBER(age)));
 }
 
 int retain_sweep(struct database *database, uint64_t size_max_bytes, uint64_t *dropped)
@@ -291,9 +291,9 @@ int retain_sweep(struct database *database, uint64_t size_max_bytes, uint64_t *d
     int outcome = database_begin(database);
     if (outcome)
         return outcome;
-    outcome = drop_overtaken(database);
+    outcome = drop_obsolete(database);
     if (!outcome)
-        outcome = make_room(database, size_max_bytes, &count);
+        outcome = enforce_size_limit(database, size_max_bytes, &count);
     if (!outcome)
         outcome = shrink(database);
     outcome = database_end(database, outcome);
@@ -304,12 +304,12 @@ int retain_sweep(struct database *database, uint64_t size_max_bytes, uint64_t *d
 
 uint64_t retain_size_default(int directory)
 {
-    // Beside the database: its log, two ballasts, the runner's journal and floors.
+    // OTHERS_MIB covers the WAL, two reserve files, and the runner's journal and rollback guard.
     enum { SIZE_MAX_MIB = 256, SIZE_MIN_MIB = 2, OTHERS_MIB = 6 };
     const uint64_t mib = 1024 * 1024;
     struct statvfs disk;
-    uint64_t whole = SIZE_MAX_MIB * mib;
+    uint64_t total = SIZE_MAX_MIB * mib;
     if (fstatvfs(directory, &disk) == 0)
-        whole = MIN_OF(whole, (uint64_t)disk.f_blocks * disk.f_frsize / 10);
-    return MAX_OF(whole, (SIZE_MIN_MIB + OTHERS_MIB) * mib) - OTHERS_MIB * mib;
+        total = MIN_OF(total, (uint64_t)disk.f_blocks * disk.f_frsize / 10);
+    return MAX_OF(total, (SIZE_MIN_MIB + OTHERS_MIB) * mib) - OTHERS_MIB * mib;
 }

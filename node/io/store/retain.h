@@ -1,7 +1,8 @@
-// retain.h - what is forgotten: the old history of a job, and the oldest of everything when room runs out.
+// retain.h - pruning: deletes a job's old history, and the oldest data overall when the database is too
+// large.
 //
-// A claim never outlives the result that settled it: whoever read it at the next start would take it for
-// a run that vanished, and run it again. So history goes by due times, with all items that cover them.
+// A claim must never outlive its result, or the next startup would treat the run as lost and repeat it.
+// History is therefore deleted by due time, together with all items that cover that time.
 #ifndef NODE_IO_STORE_RETAIN_H
 #define NODE_IO_STORE_RETAIN_H
 
@@ -12,28 +13,28 @@ enum {
     RETAIN_STORY_DAYS = 30,
 };
 
-// What is still to be dropped of one job: due times in [from_ms, cut_ms). Done when from_ms reaches cut_ms.
+// Pruning progress of one job: due times in [from_ms, cut_ms) remain to be deleted.
 struct retain_task {
     char job[NAME_JOB_ROOM];
     int64_t from_ms, cut_ms;
 };
 
-// Plans to drop the ended due times of `job` before `before_ms`, and those beyond its newest `keep_runs`
-// (0: no such bound), with their output.
+// Plans the deletion, with output, of the finished due times of `job` that are before `before_ms` or beyond
+// the newest `keep_runs` (0 for no count limit).
 int retain_plan(struct database *database, const char *job, int64_t before_ms, uint32_t keep_runs,
                 struct retain_task *ret_task) WARN_UNUSED;
-// Drops the oldest part of it, in a transaction of its own, so that a long backlog neither holds up other
-// writes nor needs much room in the log.
+// Deletes the task's oldest batch in its own transaction, so that a long backlog neither delays other writes
+// nor grows the WAL.
 int retain_step(struct database *database, struct retain_task *task) WARN_UNUSED;
 bool retain_is_done(const struct retain_task *task);
 
-// Sweeps up: records of cursors that were overtaken, old stories, and, while the database is larger than
-// `size_max_bytes`, the oldest output of the job that has most, then the oldest ended due times. Adds to
-// *dropped what those two cost. Makes its own transactions.
+// Deletes superseded cursor records and old event-log entries, in its own transaction. If the database is
+// near `size_max_bytes`, also deletes the oldest output of the job with the most output, then the oldest
+// finished due times, and adds their number to `*dropped`.
 int retain_sweep(struct database *database, uint64_t size_max_bytes, uint64_t *dropped) WARN_UNUSED;
 
-// What of min(256 MiB, a tenth of the disk that holds `directory`) is left for the database when the other
-// files of an agent have their part; 2 MiB at least.
+// Returns the default database size limit: min(256 MiB, a tenth of the disk) minus space for the agent's
+// other files, but at least 2 MiB.
 uint64_t retain_size_default(int directory);
 
 #endif

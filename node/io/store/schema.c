@@ -5,15 +5,16 @@
 #include "node/io/store/database.h"
 #include "proto/ledger.h"
 
-static_assert(LEDGER_OPEN == 0 && LEDGER_OK == 9, "an index and queries name statuses by their numbers");
+static_assert(LEDGER_OPEN == 0 && LEDGER_OK == 9,
+              "an index and several queries hard-code these status values");
 
 enum { VERSION = 5 };
 
 static const char TABLES[] =
     "CREATE TABLE meta (key TEXT PRIMARY KEY, value BLOB NOT NULL) WITHOUT ROWID;"
 
-    // The index starts with the stamp. Ids are hashes, so an index on them alone would make each of thousands
-    // of new records dirty a different page.
+    // The unique index starts with the stamp. Ids are hashes, so with an index on ids alone each new record
+    // would dirty a different page.
     "CREATE TABLE record (row INTEGER PRIMARY KEY, id BLOB NOT NULL, kind INTEGER NOT NULL,"
     " number INTEGER NOT NULL, stamp INTEGER NOT NULL, envelope BLOB NOT NULL, UNIQUE (stamp, id));"
     "CREATE INDEX record_order ON record (kind, number);"
@@ -22,8 +23,8 @@ static const char TABLES[] =
     " size INTEGER NOT NULL, envelope BLOB NOT NULL);"
     "CREATE INDEX ledger_cursor ON ledger (kind) WHERE kind = 68;"
 
-    // first and last are the due times covered; what an order or event caused has none, there both are
-    // the time of the item of its occurrence that came first. target x'': any node. cause NULL: a schedule.
+    // `first` and `last` are the due times covered. For manual and event-triggered runs, both are the time of
+    // the occurrence's first item. Target x'' means any node; a NULL cause means a scheduled run.
     "CREATE TABLE item (ledger INTEGER NOT NULL, position INTEGER NOT NULL, kind INTEGER NOT NULL,"
     " job TEXT NOT NULL, life INTEGER NOT NULL, version INTEGER NOT NULL, trigger INTEGER NOT NULL,"
     " target BLOB NOT NULL, cause BLOB, first INTEGER NOT NULL, last INTEGER NOT NULL,"

@@ -1,16 +1,16 @@
-// schema.h - the tables of the database.
+// schema.h - the database schema.
 //
-// PRAGMA user_version holds the schema version. A database with another version is refused and left
+// PRAGMA user_version holds the schema version. A database with another version is rejected and left
 // unchanged.
 //
-//   record   signed records of kinds 01-23, whole
-//   ledger   signed records of kinds 40-45, whole (45 packed by zstd: `size` is then the unpacked size)
-//   item     one claim, result or verdict of a ledger record: the columns that questions ask by
-//   torn     ledger records of which items were undone that others may still have
-//   cursor   the cursors no other of the same signer covers
-//   segment  which ledger record holds which stretch of a run's output
-//   story    lines for `why`
-//   meta     small values by key
+//     record   complete signed records of kinds 01-23
+//     ledger   complete signed records of kinds 40-45 (45 is zstd-compressed; `size` is its original size)
+//     item     searchable columns of each claim, result or skip record in a ledger record
+//     torn     ledger records with locally undone items that other nodes may still have
+//     cursor   cursors not superseded by another of the same signer
+//     segment  index from a run's output segments to ledger records
+//     story    the event log, shown by `why`
+//     meta     small key-value pairs
 #ifndef NODE_IO_STORE_SCHEMA_H
 #define NODE_IO_STORE_SCHEMA_H
 

@@ -1,10 +1,10 @@
-// sql.h - the values of a statement's parameters, in the order of their numbers.
+// sql.h - typed values for binding to the numbered parameters of a statement.
 //
-//   database_run(database, "DELETE FROM meta WHERE key = ?1", SQL_VALUES(SQL_TEXT(key)));
+//     database_run(database, "DELETE FROM meta WHERE key = ?1", SQL_VALUES(SQL_TEXT(key)));
 //
-// What they point to must outlive the statement's run; those beyond its last parameter are left out. Numbers
-// that stand in the statements themselves are kinds as in proto/envelope.h: 64 claim, 66 result, 67 verdict,
-// 68 cursor; and statuses as in proto/ledger.h: 0 open, 1 to 8 below ok, 9 ok.
+// The data must stay valid while the statement runs. Surplus values are ignored. Numeric literals in the
+// store's SQL are record kinds (proto/envelope.h: 64 claim, 66 result, 67 skip record, 68 cursor) or statuses
+// (proto/ledger.h: 0 open, 1 to 8 not ok, 9 ok).
 #ifndef NODE_IO_STORE_SQL_H
 #define NODE_IO_STORE_SQL_H
 
@@ -13,7 +13,7 @@
 #include "proto/ids.h"
 
 struct sql_value {
-    int type; // SQLite's; 0 ends a list
+    int type; // SQLite type code; 0 terminates a list
     union {
         int64_t number;
         const char *text;
@@ -29,6 +29,7 @@ struct sql_value {
 #define SQL_BYTES(value)  ((struct sql_value){SQLITE_BLOB, .bytes = (value)})
 #define SQL_ID(id)        SQL_BYTES(bytes_of((id).b, sizeof(id).b))
 #define SQL_HASH(hash)    (hash_is_zero(&(hash)) ? SQL_NULL : SQL_ID(hash))
-#define SQL_NODE(id)      SQL_BYTES(bytes_of((id).b, node_id_is_zero(&(id)) ? 0 : NODE_ID_SIZE)) // none: x''
+// A zero id binds as x''
+#define SQL_NODE(id) SQL_BYTES(bytes_of((id).b, node_id_is_zero(&(id)) ? 0 : NODE_ID_SIZE))
 
 #endif

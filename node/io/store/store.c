@@ -16,25 +16,25 @@
 #include "node/io/store/lookup.h"
 #include "node/io/store/writer.h"
 
-// After the last work memory is given back, and once more later: news is told on for some seconds.
-static const uint64_t rest_after_ms[] = {5000, 15000};
+// Idle delays before releasing memory. The second release catches gossip, which continues for some seconds.
+static const uint64_t trim_after_ms[] = {5000, 15000};
 
 struct store {
-    struct database database; // the thread's once it runs
-    struct commit commit;     // the thread's, but for its counters
-    int directory;            // of the file
+    struct database database; // used only by the store thread once started
+    struct commit commit;     // used only by the store thread, except for its atomic counters
+    int directory;            // directory of the database file
     uv_thread_t thread;
     bool has_thread;
     struct delivery_queue answers;
-    struct request_list new_writes, new_queries; // the caller's, until store_flush; owned
-    uint64_t flush_ms;                           // when those go to the thread at the latest
+    struct request_list new_writes, new_queries; // owned; requests held by the caller until store_flush
+    uint64_t flush_ms;                           // deadline for passing them to the thread
 
-    uv_mutex_t lock; // for the next four
-    uv_cond_t handed_over;
+    uv_mutex_t lock; // guards the next four members
+    uv_cond_t has_work;
     struct request_list writes, queries; // owned
     bool closing;
 
-    size_t rest_count; // the thread's: how often memory was given back since it did anything
+    size_t trim_count; // store thread only: memory releases since the last activity
 };
 
 int store_open(const char *path, const struct store_options *options, struct store **ret_store)
@@ -46,7 +46,7 @@ int store_open(const char *path, const struct store_options *options, struct sto
         return STORE_FAILED;
     struct store *store = base_alloc(1, sizeof *store);
     int outcome = database_open(&store->database, path, options);
-    // A new file is named on the disk only once its directory is synced; SQLite syncs the file alone.
+    // Sync the directory so that a new file survives a crash; SQLite syncs only the file.
     if (!outcome && fsync(directory))
         outcome = STORE_FAILED;
     if (outcome) {
@@ -56,7 +56,7 @@ int store_open(const char *path, const struct store_options *options, struct sto
         return outcome;
     }
     delivery_init(&store->answers);
-    if (uv_mutex_init(&store->lock) || uv_cond_init(&store->handed_over))
+    if (uv_mutex_init(&store->lock) || uv_cond_init(&store->has_work))
         abort();
     store->directory = store->commit.directory = directory;
     store->commit.database = &store->database;
@@ -73,8 +73,8 @@ void store_explain(int outcome, const char *path, char *out, size_t size)
     switch (outcome) {
     case STORE_CORRUPT:
         snprintf(out, size,
-                 "%s is damaged: move it away (keep it, its history may be saved) and start again; the node "
-                 "fetches the table from its peers",
+                 "%s is corrupt: move it away (keep it, the history may be recoverable) and restart; the "
+                 "node will fetch the jobs from its peers",
                  path);
         return;
     case STORE_OTHER_VERSION:
@@ -88,11 +88,12 @@ void store_explain(int outcome, const char *path, char *out, size_t size)
         return;
     case STORE_FULL:
         snprintf(out, size,
-                 "the disk of %s is full: make room; until then nothing starts here, and it is tried again",
+                 "the disk holding %s is full: free some space; no jobs start on this node until then, and "
+                 "the agent keeps retrying",
                  path);
         return;
     default:
-        snprintf(out, size, "%s cannot be opened or written: check the disk and the rights of its directory",
+        snprintf(out, size, "cannot open or write %s: check the disk and the permissions of its directory",
                  path);
     }
 }
@@ -150,7 +151,8 @@ static int read_generation(struct store *store, uint64_t *ret_generation)
     return outcome == STORE_NOT_FOUND ? 0 : outcome;
 }
 
-// Each of the two is enough: the file can be written on a full disk, the database on every other.
+// Saves the generation in both the generation file and the database. Either is enough, and the file is
+// writable on a full disk.
 int store_next_generation(struct store *store, uint32_t chance, uint64_t *ret_generation)
 {
     CLEANUP(buffer_deinit) struct buffer value = {0};
@@ -171,7 +173,7 @@ int store_next_generation(struct store *store, uint32_t chance, uint64_t *ret_ge
     return outcome;
 }
 
-struct listener { // who asked
+struct listener { // destination of a query's rows
     struct store *store;
     uint64_t query;
 };
@@ -182,7 +184,7 @@ static bool deliver_row(void *context, const struct event_row *row, struct packe
     return delivery_add_row(&listener->store->answers, listener->query, row, packet);
 }
 
-static void tell_space(struct store *store, const struct reading_sink *sink)
+static void report_space(struct store *store, const struct reading_sink *sink)
 {
     CLEANUP(buffer_deinit) struct buffer list = {0};
     struct statvfs disk;
@@ -193,18 +195,18 @@ static void tell_space(struct store *store, const struct reading_sink *sink)
     buffer_add_u64(&list, (uint64_t)pages * DATABASE_PAGE_SIZE);
     buffer_add_u64(&list, store->commit.size_max_bytes);
     buffer_add_u64(&list, (uint64_t)disk.f_bavail * disk.f_frsize);
-    (void)sink->take(sink->context,
-                     &(struct event_row){.kind = EVENT_ROW_LIST, .is.list = buffer_view(&list)}, NULL);
+    (void)sink->on_row(sink->context,
+                       &(struct event_row){.kind = EVENT_ROW_LIST, .is.list = buffer_view(&list)}, NULL);
 }
 
-// NULL: what a node must know at its start, which is query 0.
+// Runs a query and queues its rows. A NULL `query` is query 0, which loads the startup data.
 static void answer(struct store *store, const struct effect_query *query)
 {
     struct listener listener = {.store = store, .query = query ? query->query : 0};
-    struct reading_sink sink = {.take = deliver_row, .context = &listener};
+    struct reading_sink sink = {.on_row = deliver_row, .context = &listener};
     struct event done = {.kind = EVENT_ROWS_DONE, .is.rows_done.query = listener.query};
     if (query && query->kind == EFFECT_QUERY_SPACE)
-        tell_space(store, &sink);
+        report_space(store, &sink);
     int outcome = query ? lookup_query(&store->database, query, &sink, &done.is.rows_done.more)
                         : lookup_load(&store->database, clock_wall_ms(), &sink);
     done.is.rows_done.failed = outcome != 0;
@@ -213,40 +215,41 @@ static void answer(struct store *store, const struct effect_query *query)
         commit_fail(&store->commit);
 }
 
-static uint64_t patience_ns(const struct store *store)
+static uint64_t idle_timeout_ns(const struct store *store)
 {
-    uint64_t ms = 3600000; // nothing to do by itself
+    uint64_t ms = 3600000; // no periodic work is pending
     if (store->commit.state == EVENT_STORAGE_FULL)
         ms = 1000;
-    else if (store->rest_count < COUNT_OF(rest_after_ms))
-        ms = rest_after_ms[store->rest_count];
+    else if (store->trim_count < COUNT_OF(trim_after_ms))
+        ms = trim_after_ms[store->trim_count];
     return ms * 1000000u;
 }
 
-// Pages that were read and memory that was freed: the file system and others have better use for both.
-static void rest(struct store *store)
+// Releases the page cache and free heap memory while the store is idle.
+static void trim_memory(struct store *store)
 {
-    if (store->rest_count == COUNT_OF(rest_after_ms) || store->commit.state != EVENT_STORAGE_OK)
+    if (store->trim_count == COUNT_OF(trim_after_ms) || store->commit.state != EVENT_STORAGE_OK)
         return;
-    database_rest(&store->database);
-    memory_give_back();
-    store->rest_count++;
+    database_trim(&store->database);
+    memory_trim();
+    store->trim_count++;
 }
 
-// Sleeps until there is something to do. False when the store closes and all was taken.
-static bool take(struct store *store, struct request_list *writes, struct request_list *queries)
+// Waits for work or a timeout and takes the queued requests. Returns false once the store is closing and the
+// queues are empty.
+static bool wait_for_work(struct store *store, struct request_list *writes, struct request_list *queries)
 {
     uv_mutex_lock(&store->lock);
     while (!store->closing && !store->writes.first && !store->queries.first &&
            !commit_has_tasks(&store->commit)) {
-        if (uv_cond_timedwait(&store->handed_over, &store->lock, patience_ns(store)) == UV_ETIMEDOUT)
+        if (uv_cond_timedwait(&store->has_work, &store->lock, idle_timeout_ns(store)) == UV_ETIMEDOUT)
             break;
     }
     request_move(&store->writes, writes);
     request_move(&store->queries, queries);
-    bool goes_on = !store->closing || writes->first || queries->first;
+    bool keep_running = !store->closing || writes->first || queries->first;
     uv_mutex_unlock(&store->lock);
-    return goes_on;
+    return keep_running;
 }
 
 static void run(void *context)
@@ -255,27 +258,27 @@ static void run(void *context)
     struct request_list writes = {0}, queries = {0};
     commit_start(&store->commit);
     answer(store, NULL);
-    while (take(store, &writes, &queries)) {
+    while (wait_for_work(store, &writes, &queries)) {
         bool is_busy = writes.first || queries.first || commit_has_tasks(&store->commit);
         if (is_busy)
-            store->rest_count = 0;
+            store->trim_count = 0;
         if (writes.first)
             commit_batch(&store->commit, &writes);
         else
             commit_retry(&store->commit);
         struct request *request;
-        while ((request = request_take(&queries))) {
+        while ((request = request_pop(&queries))) {
             answer(store, &request->query);
             request_free(request);
         }
         commit_sweep(&store->commit);
         commit_retain(&store->commit);
         if (!is_busy)
-            rest(store);
+            trim_memory(store);
     }
 }
 
-// The thread is no place for signals; it inherits a mask that blocks them all.
+// Starts the store thread with all signals blocked.
 void store_start(struct store *store)
 {
     sigset_t all, before;
@@ -295,7 +298,7 @@ void store_flush(struct store *store)
     request_move(&store->new_writes, &store->writes);
     request_move(&store->new_queries, &store->queries);
     uv_mutex_unlock(&store->lock);
-    uv_cond_signal(&store->handed_over);
+    uv_cond_signal(&store->has_work);
 }
 
 void store_write(struct store *store, const struct effect_write *write)
@@ -343,7 +346,7 @@ void store_close(struct store *store)
     delivery_close(&store->answers);
     uv_mutex_lock(&store->lock);
     store->closing = true;
-    uv_cond_signal(&store->handed_over);
+    uv_cond_signal(&store->has_work);
     uv_mutex_unlock(&store->lock);
     if (store->has_thread)
         uv_thread_join(&store->thread);
@@ -351,7 +354,7 @@ void store_close(struct store *store)
     request_drop_all(&store->queries);
     commit_deinit(&store->commit);
     delivery_deinit(&store->answers);
-    uv_cond_destroy(&store->handed_over);
+    uv_cond_destroy(&store->has_work);
     uv_mutex_destroy(&store->lock);
     database_deinit(&store->database);
     close(store->directory);

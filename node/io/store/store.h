@@ -1,19 +1,20 @@
-// store.h - what a node keeps on disk: one SQLite file, one thread that owns it, no waiting for it.
+// store.h - the node's persistent storage: one SQLite file, accessed asynchronously through a dedicated
+// thread.
 //
-// The loop hands over writes and queries (copied) and goes on. The thread takes everything that has
-// gathered, makes few transactions of the writes, syncs each, then answers the queries: so a commit costs
-// one sync however many wait (group commit), and a query sees every write that was handed over before it.
-// What comes of it is fetched with store_next when store_descriptor is readable.
+// The event loop submits copies of writes and queries and never waits. The thread commits all queued writes
+// in a few synced transactions (group commit) and then runs the queries, so a query sees every earlier write.
+// Fetch the results with store_next when store_descriptor is readable.
 //
-// Life: store_open (no thread yet), the functions of the calling thread, store_start,
-// then write, query, flush and next, at last store_close, which drains.
+// Call order: store_open, the synchronous functions, store_start, then write, query, flush and next, and
+// finally store_close, which drains the queue.
 //
-// EVENT_STORED comes in the order of tickets and says that every write up to its ticket is settled: on
-// the disk, or refused, which each has its own EVENT_STORED to say. Full disk: writes of class MAY are
-// refused, those of class MUST get the room of the ballast file, or wait; tried each second.
-// After any other failure of a write or sync nothing is acknowledged any more: a page that failed to
-// sync may be lost and look clean (Rebello et al., "Can Applications Recover from fsync Failures?",
-// ATC 2020), so there is no second try; the next start reads what the disk really holds.
+// EVENT_STORED arrives in ticket order and means that every write up to its ticket is durable or was refused;
+// each refusal has its own event. On a full disk, MAY writes are refused, and MUST writes use the space of
+// the reserve file or are retried every second.
+//
+// After any other write or sync error, nothing is acknowledged until a restart. There is no retry, because a
+// page that failed to sync may be lost yet marked clean (Rebello et al., "Can Applications Recover from fsync
+// Failures?", ATC 2020).
 #ifndef NODE_IO_STORE_STORE_H
 #define NODE_IO_STORE_STORE_H
 
@@ -26,55 +27,56 @@ struct store;
 enum { STORE_GATHER_MS = 3000 };
 
 struct store_options {
-    const char *vfs;           // of SQLite; NULL: the platform's. Tests record through their own
-    uint64_t size_max_bytes;   // of the database; 0: retain_size_default()
-    uint32_t checkpoint_pages; // length of the write-ahead log at which it is copied back; 0: the default
+    const char *vfs;           // SQLite VFS name, or NULL for the default; tests use a recording VFS
+    uint64_t size_max_bytes;   // database size limit, or 0 for retain_size_default()
+    uint32_t checkpoint_pages; // WAL length that triggers a checkpoint, or 0 for the default
 };
 
 enum {
-    STORE_CORRUPT = 1,   // the file is damaged or no database
-    STORE_OTHER_VERSION, // has a schema version that this build cannot read
-    STORE_BUSY,          // another process has it open
-    STORE_FULL,          // no room on the disk
-    STORE_FAILED,        // it cannot be opened, read or written
+    STORE_CORRUPT = 1,   // the file is corrupt or not a database
+    STORE_OTHER_VERSION, // this build cannot read the file's schema version
+    STORE_BUSY,          // another process has the database open
+    STORE_FULL,          // the disk is full
+    STORE_FAILED,        // any other failure to open, read or write
     STORE_NOT_FOUND,
-    STORE_TOO_MUCH, // work for one query
+    STORE_TOO_COSTLY, // a query exceeded its work limit
 };
 
-// 0, STORE_CORRUPT, _OTHER_VERSION, _BUSY, _FULL or _FAILED. Without a file at `path` a new one is made. The
-// ballast lies beside it.
+// Opens the database at `path`, creating it if needed. The reserve file goes in the same directory. Returns
+// 0, STORE_CORRUPT, _OTHER_VERSION, _BUSY, _FULL or _FAILED.
 int store_open(const char *path, const struct store_options *options, struct store **ret_store) WARN_UNUSED;
-// One line for people: what is wrong with the store at `path`, and what to do.
+// Writes a one-line message that describes the error and how to fix it.
 void store_explain(int outcome, const char *path, char *out, size_t size);
 
-// Before store_start only, on the caller's thread; durable when they return 0.
-// Counts the generation of this node up; `chance` is drawn (member_next_generation).
+// The next three functions are synchronous and may be called only before store_start. Their writes are
+// durable on success. store_next_generation increments the boot counter; `chance` is a random number
+// (member_next_generation).
 int store_next_generation(struct store *store, uint32_t chance, uint64_t *ret_generation) WARN_UNUSED;
 int store_write_now(struct store *store, const struct effect_write *writes, size_t count) WARN_UNUSED;
-// Appends the value; 0, STORE_NOT_FOUND or STORE_FAILED.
+// Appends the value of `key` to `out`. Returns 0, STORE_NOT_FOUND or STORE_FAILED.
 int store_find_meta(struct store *store, const char *key, struct buffer *out) WARN_UNUSED;
 
-// Starts the thread. Its first answer is query 0: every record (genesis, the authority log in order,
-// then by kind), meta, the highest cursors, the claims that have no result, and all claims, results
-// and verdicts of the last two hours; then EVENT_ROWS_DONE.
+// Starts the thread. It first answers query 0 with the startup data: all records (genesis, the authority log
+// in order, then by kind), meta, the highest cursors, claims without a result, and the last two hours of
+// claims, results and skip records. EVENT_ROWS_DONE follows.
 void store_start(struct store *store);
 
 void store_write(struct store *store, const struct effect_write *write);
 void store_query(struct store *store, const struct effect_query *query);
-// The thread gets what was written and asked since the last call: woken for each, it would sync for each.
-// Writes that can wait stay here for STORE_GATHER_MS, or until something follows them that cannot.
+// Passes queued writes and queries to the thread as one batch, to share a sync. Writes marked `can_wait` are
+// held for up to STORE_GATHER_MS, or until an urgent request follows.
 void store_flush(struct store *store);
-// Bytes handed over and not settled yet: whoever feeds the store stops while this is large.
+// Returns the size of submitted but uncommitted writes. Producers use it for backpressure.
 uint64_t store_unsettled_bytes(const struct store *store);
-// Segments and due times given up so far to stay within size_max_bytes.
+// Returns the number of segments and due times deleted so far to stay within size_max_bytes.
 uint64_t store_dropped(const struct store *store);
 
-int store_descriptor(const struct store *store); // readable while store_next has something
-// False when there is nothing. Fills in `kind` and `is` alone; what it points to lives until the next
-// call of store_next or store_close.
+int store_descriptor(const struct store *store); // readable while store_next has an event
+// Pops the next event, or returns false. Sets only `kind` and `is`. The data is valid until the next
+// store_next or store_close.
 bool store_next(struct store *store, struct event *ret_event);
 
-// Settles what was handed over (unless the disk refuses), stops the thread, closes the file. NULL is fine.
+// Commits pending writes if possible, stops the thread and closes the file. Accepts NULL.
 void store_close(struct store *store);
 
 #endif

@@ -12,7 +12,7 @@
 
 enum { PACK_LEVEL = 1 };
 
-// The columns of a claim, result or verdict.
+// The columns of a claim, result or skip record.
 struct item {
     struct series series;
     struct run_id run;
@@ -44,24 +44,25 @@ static void item_of(const struct packet *packet, size_t index, struct item *ret_
     }
 }
 
-// What an order or event caused has no due time. All its items get the time of the first one stored,
-// so that they are found together; and so do its parts, so that they count as one due time.
-static int settle_moment(struct database *database, struct item *item)
+// Assigns a time to an item of a manual or event-triggered run, which has no due time. All items and tasks of
+// the run get the time of the first one stored, so they count as one due time.
+static int assign_due_time(struct database *database, struct item *item)
 {
     if (hash_is_zero(&item->series.first.cause) || item->series.first.due_ms != 0)
         return 0;
-    static const char of_kin[] =
-        "SELECT first FROM item WHERE cause = ?6 AND" SERIES_KIN "AND (?9 OR target = x'') LIMIT 1";
+    static const char related[] =
+        "SELECT first FROM item WHERE cause = ?6 AND" SERIES_ANY_TARGET "AND (?9 OR target = x'') LIMIT 1";
     const struct node_id *target = &item->series.first.target;
-    bool has_kin =
-        node_id_is_zero(target) || parts_place_of(target).number; // else only where there is a whole
+    bool is_fanout =
+        // An item that targets a node shares the time only of a fan-out run
+        node_id_is_zero(target) || parts_place_of(target).number;
     int64_t moment_ms = INT64_MIN;
     int outcome = database_number(database, "SELECT first FROM item WHERE cause = ?6 AND" SERIES_IS "LIMIT 1",
                                   SQL_VALUES(SERIES_VALUES(&item->series)), &moment_ms);
     if (!outcome && moment_ms == INT64_MIN) {
         moment_ms = item->at_ms;
-        outcome = database_number(database, of_kin,
-                                  SQL_VALUES(SERIES_VALUES(&item->series), SQL_NUMBER(has_kin)), &moment_ms);
+        outcome = database_number(
+            database, related, SQL_VALUES(SERIES_VALUES(&item->series), SQL_NUMBER(is_fanout)), &moment_ms);
     }
     item->series.first.due_ms = item->series.last_ms = moment_ms;
     return outcome;
@@ -74,7 +75,7 @@ static int add_item(struct database *database, const struct packet *packet, size
         ") VALUES (?9, ?10, ?11, ?12, ?13, ?14, ?15, ?16, ?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8)";
     struct item item;
     item_of(packet, index, &item);
-    int outcome = settle_moment(database, &item);
+    int outcome = assign_due_time(database, &item);
     if (outcome)
         return outcome;
     outcome =
@@ -90,8 +91,8 @@ static int add_item(struct database *database, const struct packet *packet, size
 
 #define SAME_CURSOR "job = ?1 AND life = ?2 AND version = ?3 AND trigger = ?4 AND target = ?5 AND signer = ?6"
 
-// Decided time and epoch are each merged by their own maximum, so a cursor goes only when another of the
-// same signer is at least as high in both. The records of those that went are swept up later in one go.
+// Adds a cursor and removes those that it supersedes: same signer, and neither a later decided time nor a
+// higher epoch. A later sweep deletes their records.
 static int add_cursor(struct database *database, const struct packet *packet, size_t index, int64_t ledger)
 {
     static const char covered[] = "SELECT 1 FROM cursor WHERE " SAME_CURSOR
@@ -119,13 +120,13 @@ static int add_cursor(struct database *database, const struct packet *packet, si
 static int add_segment(struct database *database, const struct packet *packet, size_t index, int64_t ledger)
 {
     const struct ledger_segment *segment = &packet->items.segments[index];
-    digests_forget_all(&database->digests); // whose run it is only other records tell
+    digests_forget_all(&database->digests); // a segment does not name its job
     return database_run(
         database, "INSERT INTO segment (ledger, position, run, number) VALUES (?1, ?2, ?3, ?4)",
         SQL_VALUES(SQL_NUMBER(ledger), SQL_NUMBER(index), SQL_ID(segment->run), SQL_NUMBER(segment->index)));
 }
 
-static int add_part(struct database *database, const struct packet *packet, size_t index, int64_t ledger)
+static int add_entry(struct database *database, const struct packet *packet, size_t index, int64_t ledger)
 {
     if (packet->envelope.kind == ENVELOPE_CURSOR)
         return add_cursor(database, packet, index, ledger);
@@ -134,16 +135,16 @@ static int add_part(struct database *database, const struct packet *packet, size
     return add_item(database, packet, index, ledger);
 }
 
-// *ret_ledger is the new row, 0 when the record was there already.
-static int add_whole(struct database *database, const struct packet *packet, int64_t *ret_ledger)
+// Inserts the record. Sets `*ret_ledger` to the new row, or to 0 if the record already exists.
+static int insert_record(struct database *database, const struct packet *packet, int64_t *ret_ledger)
 {
     struct bytes envelope = packet->envelope.whole;
-    size_t room = ZSTD_compressBound(envelope.size);
+    size_t bound = ZSTD_compressBound(envelope.size);
     AUTO_FREE uint8_t *packed = NULL;
     size_t packed_size = 0;
     if (packet->envelope.kind == ENVELOPE_SEGMENT) {
-        packed = base_alloc(room, 1);
-        packed_size = ZSTD_compress(packed, room, envelope.data, envelope.size, PACK_LEVEL);
+        packed = base_alloc(bound, 1);
+        packed_size = ZSTD_compress(packed, bound, envelope.data, envelope.size, PACK_LEVEL);
     }
     bool is_packed = packed && !ZSTD_isError(packed_size) && packed_size < envelope.size;
     int outcome = database_run(
@@ -162,18 +163,19 @@ static bool has_items(const struct packet *packet)
     return packet->envelope.kind != ENVELOPE_CURSOR && packet->envelope.kind != ENVELOPE_SEGMENT;
 }
 
-// What an order or event caused has no due time.
-static bool is_welcome(struct database *database, const struct packet *packet)
+// Returns true if at least one item is within its signer's quota. An item without a due time counts by the
+// time it was written.
+static bool within_quota(struct database *database, const struct packet *packet)
 {
-    bool is_welcome = !has_items(packet);
-    for (size_t i = 0; !is_welcome && i < packet->items.count; i++) {
+    bool within_quota = !has_items(packet);
+    for (size_t i = 0; !within_quota && i < packet->items.count; i++) {
         struct item item;
         item_of(packet, i, &item);
         if (!item.series.last_ms)
             item.series.first.due_ms = item.series.last_ms = item.at_ms;
-        is_welcome = quota_take(&database->quota, &packet->envelope.signer, &item.series);
+        within_quota = quota_consume(&database->quota, &packet->envelope.signer, &item.series);
     }
-    return is_welcome;
+    return within_quota;
 }
 
 int writer_drop_empty(struct database *database, int64_t ledger)
@@ -183,15 +185,15 @@ int writer_drop_empty(struct database *database, int64_t ledger)
     return database_run(database, sql, SQL_VALUES(SQL_NUMBER(ledger)));
 }
 
-// Some of it may have been undone here, and the core has just learnt all of it again.
-static int find_to_mend(struct database *database, const struct packet *packet, int64_t *ret_ledger)
+// Finds an existing record and clears its `torn` mark, so that items removed by an undo are inserted again.
+static int find_to_repair(struct database *database, const struct packet *packet, int64_t *ret_ledger)
 {
     int outcome =
         database_run(database, "DELETE FROM torn WHERE id = ?1", SQL_VALUES(SQL_HASH(packet->record)));
     return outcome ? outcome : job_records_row(database, packet->record.b, ret_ledger);
 }
 
-// The core has read the record before it asked for this; one that cannot be read has no place to go.
+// Stores a ledger record and its items. Ignores an undecodable record; the core has already validated it.
 static int add_ledger(struct database *database, const struct effect_write *write)
 {
     struct buffer copy = {0};
@@ -200,15 +202,15 @@ static int add_ledger(struct database *database, const struct effect_write *writ
     if (!packet)
         return 0;
     int64_t ledger = 0;
-    int outcome = add_whole(database, packet, &ledger);
-    if (!outcome && ledger && write->is_foreign && !is_welcome(database, packet)) {
-        outcome = writer_drop_empty(database, ledger); // it has no items yet
+    int outcome = insert_record(database, packet, &ledger);
+    if (!outcome && ledger && write->is_foreign && !within_quota(database, packet)) {
+        outcome = writer_drop_empty(database, ledger); // deletes the record, which has no items yet
         ledger = 0;
     } else if (!outcome && !ledger && has_items(packet)) {
-        outcome = find_to_mend(database, packet, &ledger);
+        outcome = find_to_repair(database, packet, &ledger);
     }
     for (size_t i = 0; ledger && i < packet->items.count && !outcome; i++)
-        outcome = add_part(database, packet, i, ledger);
+        outcome = add_entry(database, packet, i, ledger);
     packet_release(packet);
     return outcome;
 }
@@ -234,7 +236,7 @@ static int add_record(struct database *database, const struct effect_write *writ
                    SQL_NUMBER(number), SQL_BYTES(write->envelope)));
 }
 
-static int add_story(struct database *database, const struct event_story *story)
+static int add_log_entry(struct database *database, const struct event_story *story)
 {
     return database_run(
         database, "INSERT INTO story (stamp, job, occurrence, node, what) VALUES (?1, ?2, ?3, ?4, ?5)",
@@ -261,37 +263,37 @@ static int run_all(struct database *database, const char *const *statements, siz
     return outcome;
 }
 
-// An item of a time that has not come at ?2. Who owns a job claims a little ahead, by a clock that may be a
-// little ahead, and what ran does not run again. That nothing ran a false clock cannot know before it is due.
-// The first comparison is the one that an index can answer.
-#define UNBORN                                                                                               \
+// Matches an item whose due time is still in the future at time ?2. Items get two minutes of tolerance,
+// because owners claim early and clocks differ; a skip record written by a clock that is ahead gets none. The
+// first comparison allows an index scan.
+#define IN_FUTURE                                                                                            \
     " i.last > ?2 AND i.last > ?2 + iif(i.kind = 67 AND i.at > ?2 + 120000, 0, 120000) AND i.cause IS NULL "
 
 static int undo(struct database *database, const struct effect_write *write)
 {
-    // A cursor that counts on what is undone goes as well, or nobody would look at those due times again.
+    // Also delete cursors that cover undone items, or those due times would never be scheduled again.
     static const char cursors[] =
         "DELETE FROM cursor WHERE (?1 = '' OR job = ?1) AND (decided > ?2 OR EXISTS (SELECT 1 FROM item AS i "
         "WHERE i.job = cursor.job AND i.life = cursor.life AND i.version = cursor.version AND i.trigger = "
-        "cursor.trigger AND i.target = cursor.target AND i.first <= cursor.decided AND " UNBORN "))";
-    // What has a cause is not told by its time. Its records go as well: nobody brings back what is to come,
-    // and if it was this judgement that was wrong, others have them.
+        "cursor.trigger AND i.target = cursor.target AND i.first <= cursor.decided AND " IN_FUTURE "))";
+    // Delete records whose items are all undone. Items with a cause are never undone. If the clock jump was
+    // misdiagnosed, other nodes still have the records.
     static const char ledger[] =
-        "DELETE FROM ledger WHERE row IN (SELECT ledger FROM item AS i WHERE " UNBORN
+        "DELETE FROM ledger WHERE row IN (SELECT ledger FROM item AS i WHERE " IN_FUTURE
         " AND (?1 = '' OR job = ?1)) AND NOT EXISTS (SELECT 1 FROM item AS i WHERE i.ledger = ledger.row AND "
-        "(NOT (" UNBORN ") OR (?1 <> '' AND i.job <> ?1)))";
+        "(NOT (" IN_FUTURE ") OR (?1 <> '' AND i.job <> ?1)))";
     static const char torn[] = "INSERT OR IGNORE INTO torn SELECT id FROM ledger WHERE row IN (SELECT ledger "
-                               "FROM item AS i WHERE " UNBORN " AND (?1 = '' OR job = ?1))";
-    static const char items[] = "DELETE FROM item AS i WHERE " UNBORN " AND (?1 = '' OR job = ?1)";
-    // What was told stays told, as of now.
-    static const char stories[] =
+                               "FROM item AS i WHERE " IN_FUTURE " AND (?1 = '' OR job = ?1))";
+    static const char items[] = "DELETE FROM item AS i WHERE " IN_FUTURE " AND (?1 = '' OR job = ?1)";
+    // Keep event-log entries from the future, but move their stamps back to now.
+    static const char event_log[] =
         "UPDATE story SET stamp = ?2 << 16 WHERE stamp > ?2 << 16 AND (?1 = '' OR job = ?1)";
-    const char *const statements[] = {cursors, ledger, write->is_disputable ? torn : NULL, items, stories};
+    const char *const statements[] = {cursors, ledger, write->is_disputable ? torn : NULL, items, event_log};
     return run_all(database, statements, COUNT_OF(statements),
                    SQL_VALUES(SQL_TEXT(write->job), SQL_NUMBER(write->after_ms)));
 }
 
-// For SQL, of the columns envelope and size; NULL where it cannot be read.
+// SQL function signer_of(envelope, size): returns the record's signer, or NULL if the record is unreadable.
 static void signer_of(sqlite3_context *context, int count, sqlite3_value **values)
 {
     CLEANUP(buffer_deinit) struct buffer unpacked = {0};
@@ -315,7 +317,8 @@ static int purge(struct database *database, const struct node_id *signer)
         "DELETE FROM segment WHERE ledger IN" SIGNED_BY, "DELETE FROM ledger WHERE row IN" SIGNED_BY};
     int result = sqlite3_create_function(database->connection, "signer_of", 2, SQLITE_UTF8, NULL, signer_of,
                                          NULL, NULL);
-    int outcome = result == SQLITE_BUSY ? 0 : database_outcome(database, result); // it is there from before
+    // SQLITE_BUSY means that the function is already registered
+    int outcome = result == SQLITE_BUSY ? 0 : database_outcome(database, result);
     return outcome ? outcome
                    : run_all(database, statements, COUNT_OF(statements), SQL_VALUES(SQL_NODE(*signer)));
 }
@@ -332,7 +335,7 @@ int writer_perform(struct database *database, const struct effect_write *write)
     case EFFECT_WRITE_SEGMENT:
         return add_ledger(database, write);
     case EFFECT_WRITE_STORY:
-        return add_story(database, &write->story);
+        return add_log_entry(database, &write->story);
     case EFFECT_WRITE_META:
         return put_meta(database, write->key, write->value);
     case EFFECT_WRITE_UNDO:
@@ -340,8 +343,8 @@ int writer_perform(struct database *database, const struct effect_write *write)
     case EFFECT_WRITE_PURGE:
         return purge(database, &write->signer);
     case EFFECT_WRITE_RETAIN:
-        return 0; // writes nothing itself: commit.h does it by and by
+        return 0; // handled incrementally by commit.c
     }
-    assert(false && "a kind of write the store does not know");
+    assert(false && "unknown write kind");
     return 0;
 }

@@ -1,14 +1,14 @@
-// writer.h - performs one write, inside the transaction of whoever calls.
+// writer.h - performs one write inside the caller's transaction.
 //
-// A record of the ledger is kept once, whole; its items become rows whose columns answer questions.
-// A record that is there already changes nothing. Returns what database_run returns.
+// A ledger record is stored once, complete, and each of its items gets a searchable row. Writing a duplicate
+// changes nothing. Functions return 0 or an error of database_run.
 #ifndef NODE_IO_STORE_WRITER_H
 #define NODE_IO_STORE_WRITER_H
 
 #include "node/io/store/database.h"
 
 int writer_perform(struct database *database, const struct effect_write *write) WARN_UNUSED;
-// Drops the record in this row of the ledger unless an item or segment of it is left.
+// Deletes the ledger record in row `ledger` if none of its items or segments remain.
 int writer_drop_empty(struct database *database, int64_t ledger) WARN_UNUSED;
 
 #endif

@@ -1,6 +1,6 @@
-// batch.h - the files that changed since the last report, each once, by name.
+// batch.h - the set of files changed since the last report, keyed by name.
 //
-// Bounded: of BATCH_COUNT_MAX the names are kept; of more it is only known how many there were.
+// At most BATCH_COUNT_MAX names are stored; further changes are only counted.
 #ifndef NODE_IO_WATCH_BATCH_H
 #define NODE_IO_WATCH_BATCH_H
 
@@ -10,15 +10,16 @@
 enum { BATCH_COUNT_MAX = SNAPSHOT_COUNT_MAX };
 
 struct batch {
-    struct snapshot_change *items; // owned, by name
+    struct snapshot_change *items; // owned; sorted by name
     size_t count, capacity;
-    uint32_t unnamed; // changes beyond the bound
+    uint32_t unnamed; // number of changes beyond BATCH_COUNT_MAX
 };
 
-void batch_deinit(struct batch *batch); // and is empty again
-// What a file did last counts, but who writes to a file that is new is still making it.
+void batch_deinit(struct batch *batch); // leaves the batch empty and reusable
+// Adds a change. The latest change of a file wins, except that a modification never replaces an earlier
+// change such as a creation.
 void batch_add(struct batch *batch, const struct snapshot_change *change);
-// As many as there is room for, by name.
+// Copies as many changes as fit into `report`, in name order.
 void batch_report(const struct batch *batch, struct watch_report *report);
 
 #endif

@@ -26,14 +26,14 @@ static int compare_names(const void *a, const void *b)
     return strcmp(left->name, right->name);
 }
 
-static void read_folder(DIR *folder, const char *pattern, struct snapshot *snapshot)
+static void read_directory(DIR *folder, const char *pattern, struct snapshot *snapshot)
 {
     const struct dirent *item;
     int descriptor = dirfd(folder);
     while (descriptor >= 0 && (item = readdir(folder))) {
         struct stat status;
         bool is_self = strcmp(item->d_name, ".") == 0 || strcmp(item->d_name, "..") == 0;
-        if (is_self || (pattern && !name_fits(pattern, item->d_name)))
+        if (is_self || (pattern && !name_glob(pattern, item->d_name)))
             continue;
         if (snapshot->count == SNAPSHOT_COUNT_MAX)
             return;
@@ -56,7 +56,7 @@ void snapshot_take(const char *path, const char *pattern, struct snapshot *ret)
     ret->inode = status.st_ino;
     DIR *folder = S_ISDIR(status.st_mode) ? opendir(path) : NULL;
     if (folder) {
-        read_folder(folder, pattern, ret);
+        read_directory(folder, pattern, ret);
         closedir(folder);
     } else if (!S_ISDIR(status.st_mode)) {
         add(ret, "", &status);
@@ -91,7 +91,7 @@ static const struct snapshot_entry *find(const struct snapshot *snapshot, const 
                            : NULL;
 }
 
-// Under another name that was not there, or is not there any more, in the other snapshot.
+// Returns true if `there` contains the same file as `entry` under a name that `here` lacks.
 static bool has_moved(const struct snapshot *here, const struct snapshot *there,
                       const struct snapshot_entry *entry)
 {
@@ -101,7 +101,7 @@ static bool has_moved(const struct snapshot *here, const struct snapshot *there,
     return false;
 }
 
-static void note(struct snapshot_changes *changes, uint32_t what, const char *name)
+static void add_change(struct snapshot_changes *changes, uint32_t what, const char *name)
 {
     if (!what)
         return;
@@ -117,16 +117,17 @@ struct snapshot_changes snapshot_compare(const struct snapshot *before, const st
     for (size_t i = 0; i < after->count; i++) {
         const struct snapshot_entry *now = &after->entries[i], *was = find(before, now);
         if (!was)
-            note(&changes,
-                 wanted & (has_moved(after, before, now) ? DEFINITION_FILE_MOVE : DEFINITION_FILE_CREATE),
-                 now->name);
+            add_change(&changes,
+                       wanted &
+                           (has_moved(after, before, now) ? DEFINITION_FILE_MOVE : DEFINITION_FILE_CREATE),
+                       now->name);
         else if (has_changed(was, now))
-            note(&changes, wanted & DEFINITION_FILE_CHANGE, now->name);
+            add_change(&changes, wanted & DEFINITION_FILE_CHANGE, now->name);
     }
     for (size_t i = 0; i < before->count; i++) {
         const struct snapshot_entry *was = &before->entries[i];
         if (!find(after, was) && !has_moved(before, after, was))
-            note(&changes, wanted & DEFINITION_FILE_REMOVE, was->name);
+            add_change(&changes, wanted & DEFINITION_FILE_REMOVE, was->name);
     }
     return changes;
 }

@@ -1,8 +1,8 @@
-// snapshot.h - what a folder holds of files whose names fit, and what has changed since.
+// snapshot.h - snapshots of the matching files in a directory, and their differences.
 //
-// The truth of a watch is the difference of two looks, not what inotify says: so a folder that is replaced,
-// a queue that overflowed and a change before the watch began are all seen alike. Of a path that is no folder
-// the one entry is the file itself. Bounded: SNAPSHOT_COUNT_MAX entries, the rest is not looked at.
+// A watcher detects changes by comparing snapshots and uses inotify only as a wake-up. A replaced directory,
+// an inotify overflow and a change before the watch was added are thus all handled alike. If the path is not
+// a directory, the file itself is the only entry. Entries beyond SNAPSHOT_COUNT_MAX are ignored.
 #ifndef NODE_IO_WATCH_SNAPSHOT_H
 #define NODE_IO_WATCH_SNAPSHOT_H
 
@@ -14,24 +14,24 @@
 enum { SNAPSHOT_COUNT_MAX = 16384 };
 
 struct snapshot_entry {
-    char name[NAME_MAX + 1]; // "" of a path that is no folder
+    char name[NAME_MAX + 1]; // "" if the watched path is not a directory
     dev_t device;
     ino_t inode;
     off_t size;
-    struct timespec changed; // st_mtim
+    struct timespec changed; // modification time
 };
 
 struct snapshot {
-    struct snapshot_entry *entries; // owned, by name
+    struct snapshot_entry *entries; // owned; sorted by name
     size_t count, capacity;
-    dev_t device; // of the folder itself; 0: there is none
+    dev_t device; // device and inode of the watched path; 0 if it does not exist
     ino_t inode;
-    int problem; // errno: why it cannot be looked at, or not at all that is in it; 0: nothing is in the way
+    int problem; // errno if the path or one of its entries could not be read, otherwise 0
 };
 
 struct snapshot_change {
-    uint32_t what;           // a bit of enum definition_file_change
-    char name[NAME_MAX + 1]; // moved: where it is now
+    uint32_t what;           // one bit of enum definition_file_change
+    char name[NAME_MAX + 1]; // for a move, the new name
 };
 
 struct snapshot_changes {
@@ -39,12 +39,12 @@ struct snapshot_changes {
     size_t count, capacity;
 };
 
-// What is there now. A path that does not exist is an empty snapshot. `pattern` NULL: all names.
+// Takes a snapshot of `path`; it is empty if the path does not exist. A NULL `pattern` matches all names.
 void snapshot_take(const char *path, const char *pattern, struct snapshot *ret);
-void snapshot_deinit(struct snapshot *snapshot); // safe on a zeroed one
+void snapshot_deinit(struct snapshot *snapshot); // safe on a zeroed snapshot
 
-// The changes from one to the other among those in `wanted` (bits). A file that has another name now was
-// moved.
+// Returns the changes between two snapshots, filtered by the bit mask `wanted`. A renamed file counts as a
+// move.
 struct snapshot_changes snapshot_compare(const struct snapshot *before, const struct snapshot *after,
                                          uint32_t wanted);
 

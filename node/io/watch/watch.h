@@ -1,29 +1,29 @@
-// watch.h - the process that watches a file or a folder for one trigger, with the rights of the job's user.
+// watch.h - the process that watches a file or directory for one trigger, running as the job's user.
 //
-// The runner starts it like a command: `katydid watch-process PATH PATTERN CHANGES QUIET_MS THROTTLE_MS`. It
-// looks whenever inotify says that something happened and each WATCH_LOOK_MS in any case, so that folders
-// that are replaced, appear late or lie on a file system without inotify are seen as well. When nothing more
-// has changed for QUIET_MS it writes one report of all that did (watch_report.h) to standard output; within
-// THROTTLE_MS of that it writes no other, but tells at the end of it what happened meanwhile. So what it says
-// is bounded, whatever happens there. Its first report says whether it can look, and another one does when
-// that has been otherwise for WATCH_STATE_MS. It ends when nobody reads any more, and dies with the runner.
+// The runner starts it as `katydid watch-process PATH PATTERN CHANGES QUIET_MS THROTTLE_MS`. It scans after
+// each inotify event and at least every WATCH_SCAN_MS, which covers directories that are replaced, appear
+// later or lack inotify support. After QUIET_MS without changes, it writes one report (watch_report.h) to
+// standard output. Reports are at least THROTTLE_MS apart, and changes in between are batched. The first
+// report says whether the path is readable; another follows when that state has differed for WATCH_STATE_MS.
+// The process exits when its output is closed or the runner dies.
 //
-// At WATCH_RETIRE_SIGNAL it writes a report whose problem is negative, then all it knows, and ends. A watcher
-// of another version has that pipe as its input: it passes on what was not read yet, and goes on from there.
+// For a hot upgrade, WATCH_RETIRE_SIGNAL makes it write a report with a negative `problem`, then its state,
+// and exit. The new watcher reads that pipe as its input, forwards the unread reports, and resumes from that
+// state.
 #ifndef NODE_IO_WATCH_WATCH_H
 #define NODE_IO_WATCH_WATCH_H
 
 enum {
-    WATCH_LOOK_MS = 2000,
-    WATCH_STATE_MS = 2000, // a folder that is replaced is away for a moment
+    WATCH_SCAN_MS = 2000,
+    WATCH_STATE_MS = 2000, // ignores the brief absence of a directory that is being replaced
     WATCH_QUIET_MS_DEFAULT = 1000,
     WATCH_ARGUMENT_COUNT = 5,
 };
 
 #define WATCH_RETIRE_SIGNAL SIGUSR1
-#define WATCH_ARGUMENT      "watch-process" // argv[1] of such a process
+#define WATCH_ARGUMENT      "watch-process" // argv[1] of a watcher process
 
-// Runs until its output is closed. Returns the exit status.
+// Runs the watcher until its output is closed. Returns the exit status.
 int watch_main(const char *const arguments[WATCH_ARGUMENT_COUNT]);
 
 #endif

@@ -1,7 +1,7 @@
-// watch_report.h - what a watching process tells the runner: which files changed, and whether it can look.
+// watch_report.h - the message from a file watcher to the runner: changed files, or an access error.
 //
-// One report is one write of one fixed size, no more than a pipe takes as a whole, so it is read whole or not
-// at all. The process that writes it belongs to the job's user: the reader checks it (watch_report_is_valid).
+// A report has a fixed size of at most PIPE_BUF, so it is written and read atomically. The writer runs as the
+// job's user and is untrusted, so the reader must call watch_report_is_valid.
 #ifndef NODE_IO_WATCH_WATCH_REPORT_H
 #define NODE_IO_WATCH_WATCH_REPORT_H
 
@@ -11,20 +11,21 @@
 #include "proto/limits.h"
 
 struct watch_report {
-    int32_t problem; // errno: why the path cannot be looked at; 0: it can
-    uint32_t count;  // files that changed since the report before; 0: it is about `problem` only
-    uint32_t named;  // how many of them stand in `names`
+    int32_t problem; // errno if the path cannot be read, otherwise 0
+    uint32_t count;  // files changed since the last report; 0 in a report only about `problem`
+    uint32_t named;  // number of those files listed in `names`
     uint32_t size;   // bytes of `names` that are in use
-    // Of each a byte, the bit of enum definition_file_change, and its name with its end; "" the path itself.
+    // Each entry is one byte (a bit of enum definition_file_change) and a NUL-terminated name. "" means the
+    // watched path itself.
     char names[LIMIT_CHANGED_NAMES_SIZE_MAX];
 };
 
-_Static_assert(sizeof(struct watch_report) <= PIPE_BUF, "a pipe takes it as a whole");
+_Static_assert(sizeof(struct watch_report) <= PIPE_BUF, "a report must fit in one atomic pipe write");
 
-// False: there is no room for it.
+// Appends an entry. Returns false if it does not fit.
 bool watch_report_add(struct watch_report *report, uint32_t what, const char *name) WARN_UNUSED;
 bool watch_report_is_valid(const struct watch_report *report);
-// The entry behind this one, of a valid report; NULL: the first. Returns its name, or NULL at the end.
+// Iterates over a valid report. Returns the name after `name` (the first if NULL), or NULL at the end.
 const char *watch_report_next(const struct watch_report *report, const char *name, uint32_t *ret_what);
 
 #endif

@@ -1,8 +1,8 @@
-// The schedule that `tools/bench starts` compares with: jobs of robfig/cron that start a command each second.
+// The baseline for `tools/bench starts`: robfig/cron jobs that each start a command every second.
 //
 //	peer COUNT COMMAND ARGUMENT...
 //
-// A run that is still going on when the next is due is not started twice, as is usual for our jobs.
+// Like katydid by default, it skips a run if the previous one is still running.
 package main
 
 import (

@@ -1,9 +1,10 @@
-// The second schedule that `tools/bench starts` compares with: a clustered Quartz that starts a command each second.
+// The second baseline for `tools/bench starts`: clustered Quartz jobs that each start a command every second.
 //
 //   JDBC_URL=... Peer COUNT WARM_SECONDS COMMAND ARGUMENT...
 //
-// Prints a line when it is warm and the jobs that count begin. No @DisallowConcurrentExecution, though ours do not
-// overlap: it would cost Quartz more statements a run, all under its one lock.
+// Prints a line when warm-up is over and the measured jobs start. katydid's runs do not overlap, but
+// @DisallowConcurrentExecution is omitted, because it would cost Quartz more SQL statements under its global
+// lock.
 import java.io.*;
 import java.sql.DriverManager;
 import java.time.format.*;
@@ -13,7 +14,7 @@ import org.quartz.impl.StdSchedulerFactory;
 
 public class Peer implements Job {
     static final DateTimeFormatter DUE = new DateTimeFormatterBuilder().appendInstant(3).toFormatter();
-    // A batch takes only what is due already, and no more than there are free threads.
+    // A batch acquires only triggers that are already due, and no more than there are free threads.
     static final String SETTINGS = """
         org.quartz.scheduler.instanceId=AUTO
         org.quartz.scheduler.batchTriggerAcquisitionMaxCount=50
@@ -42,9 +43,10 @@ public class Peer implements Job {
         }
     }
 
-    // Returns when the first is due. What is late is run all the same, oldest first: no time goes into misfires.
+    // Schedules the jobs and returns when the first is due. Late runs still execute, oldest first, with no
+    // misfire handling.
     static void schedule(Scheduler scheduler, String group, int count) throws Exception {
-        long firstMs = System.currentTimeMillis() + 1000 + 5 * count; // time to store them
+        long firstMs = System.currentTimeMillis() + 1000 + 5 * count; // allow time to store the jobs
         var every = SimpleScheduleBuilder.repeatSecondlyForever().withMisfireHandlingInstructionIgnoreMisfires();
         Map<JobDetail, Set<? extends Trigger>> jobs = new HashMap<>();
         for (int i = 0; i < count; i++) {
@@ -70,12 +72,12 @@ public class Peer implements Job {
             scheduler.start();
             schedule(scheduler, "cold", count);
             Thread.sleep(1000 * Long.parseLong(arguments[1]));
-            scheduler.clear(); // what a cold JVM left undone is not held against the warm one
+            scheduler.clear(); // discard the backlog from JVM warm-up
             schedule(scheduler, "warm", count);
             System.out.println("going");
         } catch (Exception error) {
             error.printStackTrace();
-            System.exit(1); // its threads would keep the JVM, and the bench would wait for ever
+            System.exit(1); // otherwise Quartz's threads keep the JVM alive
         }
     }
 }

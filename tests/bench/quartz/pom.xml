@@ -1,4 +1,4 @@
-<!-- Built by ../quartz.py, which says with -Dout where the output goes. -->
+<!-- Built by ../quartz.py, which sets the output directory with -Dout. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
   <groupId>katydid</groupId><artifactId>quartz-peer</artifactId><version>1</version>

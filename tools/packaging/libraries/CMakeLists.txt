@@ -1,10 +1,10 @@
-# The libraries of the static binary, built for musl from the sources in INPUTS (inputs.py) into a sysroot.
-# Their own build systems spend their time asking what the C library has; here that is known.
+# Builds the static binary's libraries for musl, from the sources in INPUTS (inputs.py), and installs them in a sysroot.
+# Their own build systems are bypassed, because those spend most of their time probing the C library.
 cmake_minimum_required(VERSION 3.25)
 project(libraries C)
 
-# library(NAME MODULE FOLDER [HEADERS ..] [SOURCES pattern..] [RECURSE pattern..] [INCLUDES ..] [DEFINES ..]):
-# libNAME.a, its headers, and MODULE.pc for pkg-config. Paths begin at the package's FOLDER.
+# library(NAME MODULE FOLDER [HEADERS ..] [SOURCES pattern..] [RECURSE pattern..] [INCLUDES ..] [DEFINES ..])
+# Builds and installs libNAME.a, its headers, and MODULE.pc for pkg-config. Paths are relative to FOLDER.
 function(library name module folder)
     cmake_parse_arguments(PARSE_ARGV 3 the "" "" "HEADERS;SOURCES;RECURSE;INCLUDES;DEFINES")
     foreach(paths the_HEADERS the_SOURCES the_RECURSE the_INCLUDES)
@@ -23,7 +23,8 @@ function(library name module folder)
     install(FILES ${the_HEADERS} DESTINATION include)
 endfunction()
 
-# First, for it takes the longest. Left out: what katydid does not ask for, and what a damaged file could reach.
+# SQLite comes first because it is slowest to compile. Unused features, and those a corrupt file could reach, are
+# omitted.
 library(sqlite3 sqlite3 amalgamation HEADERS sqlite3.h SOURCES sqlite3.c
     DEFINES HAVE_FDATASYNC HAVE_USLEEP HAVE_GMTIME_R HAVE_LOCALTIME_R HAVE_STRCHRNUL USE_PREAD
         SQLITE_DEFAULT_MEMSTATUS=0 SQLITE_MAX_MMAP_SIZE=0 SQLITE_OMIT_DEPRECATED SQLITE_OMIT_DESERIALIZE
@@ -35,7 +36,7 @@ list(TRANSFORM unix REPLACE "(.+)" "src/unix/\\1.c")
 library(uv libuv libuv1 HEADERS include/uv.h SOURCES src/*.c ${unix} INCLUDES include src)
 install(DIRECTORY "${INPUTS}/libuv1/include/uv" DESTINATION include)
 
-# In portable C, the same on every processor.
+# libsodium is built as portable C, identically on all architectures.
 set(sodium "${INPUTS}/libsodium")
 configure_file("${sodium}/builds/msvc/version.h" include/sodium/version.h COPYONLY)
 library(sodium libsodium libsodium/src/libsodium HEADERS include/sodium.h RECURSE *.c INCLUDES include/sodium
@@ -65,7 +66,7 @@ library(jansson jansson jansson HEADERS src/jansson.h SOURCES src/*.c INCLUDES s
         HAVE_SCHED_YIELD HAVE_STDINT_H HAVE_SYS_STAT_H HAVE_SYS_TIME_H HAVE_SYS_TYPES_H HAVE_UNISTD_H USE_URANDOM)
 install(FILES "${CMAKE_BINARY_DIR}/include/jansson_config.h" DESTINATION include)
 
-# Reads every frame; writes with the fast strategies, which are those of the levels up to 4.
+# zstd can decompress any frame, but includes only the fast compression strategies (levels up to 4).
 set(slow GREEDY LAZY LAZY2 BTLAZY2 BTOPT BTULTRA)
 list(TRANSFORM slow REPLACE "(.+)" "ZSTD_EXCLUDE_\\1_BLOCK_COMPRESSOR")
 library(zstd libzstd libzstd/lib HEADERS zstd.h zstd_errors.h SOURCES common/*.c compress/*.c decompress/*.c
@@ -77,4 +78,4 @@ library(llhttp libllhttp llhttp HEADERS llhttp.h SOURCES *.c INCLUDES .)
 library(cmocka cmocka cmocka HEADERS include/cmocka.h SOURCES src/cmocka.c INCLUDES include
     DEFINES HAVE_CLOCK_GETTIME HAVE_CLOCK_REALTIME HAVE_GCC_THREAD_LOCAL_STORAGE HAVE_INTTYPES_H HAVE_MALLOC_H
         HAVE_SIGLONGJMP HAVE_SIGNAL_H HAVE_STRINGS_H HAVE_STRSIGNAL HAVE_STRUCT_TIMESPEC _UINTPTR_T)
-file(APPEND "${CMAKE_BINARY_DIR}/cmocka.pc" "Cflags: -D_UINTPTR_T\n") # or its header guesses that type
+file(APPEND "${CMAKE_BINARY_DIR}/cmocka.pc" "Cflags: -D_UINTPTR_T\n") # stops cmocka.h from guessing uintptr_t

@@ -66,7 +66,7 @@ static void add_date(struct phrase *phrase, int64_t local_s)
     phrase_add(phrase, "%04d-%02d-%02d ", (int)date.year, (int)date.month, (int)date.day);
 }
 
-// "02:00 -> 03:00"; where the date changes too, both have it.
+// Appends a change such as "02:00 -> 03:00". If the date changes too, both times get a date.
 static void add_change(struct phrase *phrase, const struct dst_note_change *change, bool with_date)
 {
     int64_t before_s = change->at_s + change->before.utc_offset_s;
@@ -95,7 +95,7 @@ void dst_note_print(const struct dst_note *note, char *out)
     else if (note->kind == DST_NOTE_MOVED)
         phrase_add(&phrase, " by the jump ");
     else
-        phrase_add(&phrase, " is shown twice (the clock goes back ");
+        phrase_add(&phrase, " occurs twice (the clock goes back ");
     add_change(&phrase, &note->change, false);
     if (note->kind == DST_NOTE_MISSING)
         phrase_add(&phrase, ")");

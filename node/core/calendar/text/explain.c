@@ -4,14 +4,14 @@
 #include "node/core/calendar/text/phrase.h"
 
 enum {
-    LISTED_MAX = 6, // so many times of a day are listed one by one
+    LISTED_MAX = 6, // up to this many times of day are listed individually
     HOUR_COUNT = 24,
 };
 
 static const uint64_t all_minutes = (1ULL << 60) - 1;
 static const uint64_t all_hours = (1ULL << HOUR_COUNT) - 1;
 
-// The sets of the time of day.
+// The bit sets of the three time-of-day fields.
 struct times {
     uint64_t seconds;
     uint64_t minutes;
@@ -28,12 +28,12 @@ static int32_t lowest(uint64_t bits)
     return __builtin_ctzll(bits);
 }
 
-static bool is_whole(const struct times *times) // minutes: nothing is said of seconds
+static bool is_whole_minutes(const struct times *times) // true if only second 0 matches
 {
     return times->seconds == 1;
 }
 
-// An even row through the whole of 60, so that the distance is the same over the full hour too.
+// Returns true if the values are evenly spaced modulo 60, including across the wrap-around.
 static bool find_even(uint64_t bits, struct phrase_steps *ret)
 {
     struct phrase_steps steps;
@@ -45,7 +45,7 @@ static bool find_even(uint64_t bits, struct phrase_steps *ret)
     return true;
 }
 
-// "every 15 minutes", "every second", "every 10 seconds from second 5 on"
+// Appends a step, such as "every 15 minutes" or "every 10 seconds from second 5 on".
 static void add_even(struct phrase *phrase, const struct phrase_steps *steps, const char *unit)
 {
     if (steps->step == 1)
@@ -64,14 +64,14 @@ static void add_listed(struct phrase *phrase, const struct times *times)
     for (uint64_t hours = times->hours; hours; hours &= hours - 1)
         for (uint64_t minutes = times->minutes; minutes; minutes &= minutes - 1)
             for (uint64_t seconds = times->seconds; seconds; seconds &= seconds - 1) {
-                phrase_add(phrase, "%s%02d:%02d", phrase_joint(index++, count), lowest(hours),
+                phrase_add(phrase, "%s%02d:%02d", phrase_separator(index++, count), lowest(hours),
                            lowest(minutes));
-                if (!is_whole(times))
+                if (!is_whole_minutes(times))
                     phrase_add(phrase, ":%02d", lowest(seconds));
             }
 }
 
-// Hours that follow each other, maybe over midnight.
+// Returns true if the hours form one consecutive range, possibly across midnight.
 static bool find_hours(uint64_t hours, int32_t *ret_first, int32_t *ret_last)
 {
     uint64_t doubled = hours | hours << HOUR_COUNT;
@@ -91,14 +91,14 @@ static void add_window(struct phrase *phrase, int32_t first_hour, int32_t last_h
                63 - __builtin_clzll(minutes));
 }
 
-// "minute 5", "minutes 0, 7, 14 ... 56"
+// Appends a set of values, such as "minute 5" or "minutes 0, 7, 14 ... 56".
 static void add_set(struct phrase *phrase, const char *unit, uint64_t bits)
 {
     phrase_add(phrase, "%s%s ", unit, count_of(bits) > 1 ? "s" : "");
     phrase_add_values(phrase, bits, NULL);
 }
 
-// What follows "every 10 seconds" or "at minute 5": of which hours.
+// Appends the hours after a phrase such as "at minute 5".
 static void add_hours(struct phrase *phrase, uint64_t hours)
 {
     if (hours == all_hours) {
@@ -109,7 +109,7 @@ static void add_hours(struct phrase *phrase, uint64_t hours)
     }
 }
 
-// Seconds other than 0, and more of them than can be listed.
+// Describes times of day that have non-zero seconds and are too many to list.
 static void add_seconds(struct phrase *phrase, const struct times *times)
 {
     struct phrase_steps steps;
@@ -169,7 +169,7 @@ static void add_some_hours(struct phrase *phrase, const struct times *times)
     }
 }
 
-// Returns what is to be said of days where all fit.
+// Describes the times of day. Returns the text to append if every day matches.
 static const char *add_times(struct phrase *phrase, const struct times *times)
 {
     int32_t count = count_of(times->hours) * count_of(times->minutes) * count_of(times->seconds);
@@ -177,7 +177,7 @@ static const char *add_times(struct phrase *phrase, const struct times *times)
         add_listed(phrase, times);
         return " every day";
     }
-    if (!is_whole(times))
+    if (!is_whole_minutes(times))
         add_seconds(phrase, times);
     else if (times->hours == all_hours)
         add_every_hour(phrase, times->minutes);
@@ -206,20 +206,20 @@ static const char *const month_names[] = {"",        "January",  "February", "Ma
                                           "October", "November", "December"};
 static const char *const ordinals[] = {"first", "second", "third", "fourth", "fifth"};
 
-// A list of parts, "on A, on B and on C": told twice, first to count them.
+// State for writing a list such as "on A, on B and on C". A first pass only counts the items.
 struct parts {
-    struct phrase *phrase; // NULL: only count
+    struct phrase *phrase; // NULL during the counting pass
     size_t index;
     size_t count;
 };
 
-// True: the part has to be said now.
+// Starts the next list item. Returns false during the counting pass, when nothing is written.
 static bool begin_part(struct parts *parts)
 {
     size_t index = parts->index++;
     if (!parts->phrase)
         return false;
-    phrase_add(parts->phrase, "%s", phrase_joint(index, parts->count));
+    phrase_add(parts->phrase, "%s", phrase_separator(index, parts->count));
     return true;
 }
 
@@ -269,7 +269,7 @@ static void add_plain_weekdays(struct phrase *phrase, uint32_t weekdays, bool is
     } else if (is_alone && !(weekdays & (weekdays - 1))) {
         phrase_add(phrase, "on every %s", weekday_names[__builtin_ctz(weekdays)]);
     } else {
-        // The week of people begins on Monday, so Sunday comes last.
+        // Weekdays are listed from Monday, so Sunday comes last.
         uint64_t from_monday = (weekdays >> 1) | (weekdays & 1) << 6;
         const char *const *names = weekday_plurals;
         const char *const by_monday[] = {names[1], names[2], names[3], names[4],
@@ -292,7 +292,7 @@ static void add_weekdays(struct parts *parts, const struct cron_days *days, bool
             phrase_add(parts->phrase, "on the last %s", weekday_names[__builtin_ctz(bits)]);
 }
 
-static void say_days(struct phrase *phrase, const struct cron_days *days)
+static void write_days(struct phrase *phrase, const struct cron_days *days)
 {
     struct parts parts = {NULL, 0, 0};
     add_days(&parts, days);
@@ -300,7 +300,7 @@ static void say_days(struct phrase *phrase, const struct cron_days *days)
     add_days(&parts, days);
 }
 
-static void say_weekdays(struct phrase *phrase, const struct cron_days *days, bool is_alone)
+static void write_weekdays(struct phrase *phrase, const struct cron_days *days, bool is_alone)
 {
     struct parts parts = {NULL, 0, 0};
     add_weekdays(&parts, days, is_alone);
@@ -316,7 +316,7 @@ static bool has_counted(const struct cron_days *days)
     return bits != 0;
 }
 
-static void say_months(struct phrase *phrase, const struct cron_days *days, bool is_of_month)
+static void write_months(struct phrase *phrase, const struct cron_days *days, bool is_of_month)
 {
     if (days->months == ALL_MONTHS) {
         phrase_add(phrase, "%s", is_of_month ? " of the month" : "");
@@ -326,39 +326,41 @@ static void say_months(struct phrase *phrase, const struct cron_days *days, bool
     phrase_add_values(phrase, days->months, month_names);
 }
 
-// Begins with a blank. Where all days fit it says `all`, which may be "".
+// Describes the day and month fields, with a leading space. If every day matches, appends `all`, which may be
+// "".
 static void add_day_fields(const struct cron_days *days, const char *all, struct phrase *phrase)
 {
     bool left_all = days->days == all_days, right_all = days->weekdays == ALL_WEEKDAYS;
     bool is_either = cron_days_is_either(days);
     if ((left_all && right_all) || (is_either && (left_all || right_all))) {
         phrase_add(phrase, "%s", all);
-        say_months(phrase, days, false);
+        write_months(phrase, days, false);
         return;
     }
     phrase_add(phrase, " ");
     if (left_all) {
-        say_weekdays(phrase, days, true);
-        say_months(phrase, days, has_counted(days));
+        write_weekdays(phrase, days, true);
+        write_months(phrase, days, has_counted(days));
     } else if (right_all) {
-        say_days(phrase, days);
-        say_months(phrase, days, true);
+        write_days(phrase, days);
+        write_months(phrase, days, true);
     } else if (days->needs_both) {
-        say_days(phrase, days);
-        say_months(phrase, days, true);
+        write_days(phrase, days);
+        write_months(phrase, days, true);
         phrase_add(phrase, ", but only ");
-        say_weekdays(phrase, days, false);
+        write_weekdays(phrase, days, false);
     } else {
-        say_days(phrase, days);
+        write_days(phrase, days);
         phrase_add(phrase, "%s", is_either ? " or " : " and also ");
-        say_weekdays(phrase, days, false);
-        say_months(phrase, days, false);
+        write_weekdays(phrase, days, false);
+        write_months(phrase, days, false);
         phrase_add(phrase, " (%s)",
-                   is_either ? "both day fields set: either fits" : "a * in a day field: both have to fit");
+                   is_either ? "both day fields set: either may match"
+                             : "a * in a day field: both must match");
     }
 }
 
-// --- whole triggers ---
+// --- public functions ---
 
 static void add_zone(struct phrase *phrase, const char *zone_name)
 {

@@ -1,12 +1,12 @@
-// explain.h - triggers in plain words, for people who check what they have written.
+// explain.h - describes triggers in plain English, so that users can check what they wrote.
 //
-// What is explained are the sets a trigger is made of, not the characters it was written with, so two
-// expressions with the same due times read the same. `out` holds EXPLAIN_TEXT_SIZE; the text has no newline
-// and no full stop. `zone_name` is put at the end; NULL: nothing.
+// The description is built from the parsed values, so equivalent expressions read the same. `out` holds
+// EXPLAIN_TEXT_SIZE bytes and gets no newline or full stop. `zone_name` is appended unless it is NULL.
+// Examples:
 //
 //   every 15 minutes from 09:00 to 17:45 on weekdays, Europe/Berlin
 //   at 18:00 on the last Friday of the month
-//   at 00:00 on day 13 or on Fridays (both day fields set: either fits)
+//   at 00:00 on day 13 or on Fridays (both day fields set: either may match)
 #ifndef NODE_CORE_CALENDAR_TEXT_EXPLAIN_H
 #define NODE_CORE_CALENDAR_TEXT_EXPLAIN_H
 

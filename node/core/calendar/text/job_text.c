@@ -10,8 +10,8 @@
 
 enum { DAYS_SIZE_MAX = 80 };
 
-// One or two digits and the blanks behind them. -1: there is no such thing.
-static int take_number(const char **text)
+// Consumes one or two digits and the whitespace after them. Returns the number, or -1 if either is missing.
+static int read_number(const char **text)
 {
     int number = 0;
     size_t size = 0;
@@ -22,7 +22,7 @@ static int take_number(const char **text)
     return size && blanks ? number : -1;
 }
 
-static bool take_star(const char **text)
+static bool read_star(const char **text)
 {
     if (**text != '*' || !ascii_is_blank((*text)[1]))
         return false;
@@ -30,13 +30,13 @@ static bool take_star(const char **text)
     return true;
 }
 
-// The commonest lines as people say them: "02:30 daily", "07:00 mon-fri".
+// Appends a cron expression, rewriting simple ones as "02:30 daily" or "07:00 mon-fri".
 static void add_cron(const char *expression, struct buffer *out)
 {
     char days[DAYS_SIZE_MAX + 1] = "daily";
     const char *rest = expression;
-    int minute = take_number(&rest), hour = take_number(&rest);
-    bool is_plain = minute >= 0 && hour >= 0 && take_star(&rest) && take_star(&rest) &&
+    int minute = read_number(&rest), hour = read_number(&rest);
+    bool is_plain = minute >= 0 && hour >= 0 && read_star(&rest) && read_star(&rest) &&
                     strlen(rest) <= DAYS_SIZE_MAX && !strchr(rest, ' ');
     if (is_plain && (strcmp(rest, "*") == 0 || wall_time_read_weekdays(rest, days)))
         buffer_add_format(out, "%02d:%02d %s", hour, minute, days);
@@ -59,7 +59,7 @@ static void add_trigger(const struct definition_trigger *trigger, const struct j
     }
 }
 
-// NULL: it goes without saying.
+// Returns the zone name to show, or NULL if none is needed.
 static const char *zone_to_name(const struct definition *definition, const struct job_text_reader *reader)
 {
     if (due_count_kind(definition, DEFINITION_CRON))

@@ -1,4 +1,4 @@
-// job_text.h - when and where a job runs, in the few words that a line of a table has room for.
+// job_text.h - short descriptions of when and where a job runs, for table cells.
 #ifndef NODE_CORE_CALENDAR_TEXT_JOB_TEXT_H
 #define NODE_CORE_CALENDAR_TEXT_JOB_TEXT_H
 
@@ -6,17 +6,17 @@
 #include "proto/definition.h"
 
 struct job_text_reader {
-    const struct zone *zone; // instants are told in it
+    const struct zone *zone; // zone in which instants are shown
     const char *zone_name;
     int64_t now_ms;
-    bool is_far; // the reader may live in any zone, so it is always named
+    bool is_far; // the viewer's zone is unknown, so the zone name is always shown
 };
 
-// Both append a text with its zero.
-// "02:30 daily (Berlin)", "0 3 1 * *", "every 5m", "at Sun 02:30", "after backup-nas ok; event usb/*".
+// Appends a NUL-terminated summary of the triggers, such as "02:30 daily (Berlin)", "0 3 1 * *", "every 5m",
+// "at Sun 02:30" or "after backup-nas ok; event usb/*".
 void job_text_when(const struct definition *definition, const struct job_text_reader *reader,
                    struct buffer *out);
-// "nas", "role=gateway, all", "any".
+// Appends a NUL-terminated summary of the placement, such as "nas", "role=gateway, all" or "any".
 void job_text_where(const struct definition *definition, struct buffer *out);
 
 struct job_text_word {

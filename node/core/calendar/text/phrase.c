@@ -4,19 +4,19 @@
 #include <stdio.h>
 
 enum {
-    LONG_STEPS = 5, // from so many values on an even row is told by its beginning and end
+    LONG_STEPS = 5, // this many evenly spaced values are abbreviated with "..."
     LONG_RUN = 3,
 };
 
-void phrase_init(struct phrase *phrase, char *text, size_t room)
+void phrase_init(struct phrase *phrase, char *text, size_t capacity)
 {
-    *phrase = (struct phrase){text, room, 0};
+    *phrase = (struct phrase){text, capacity, 0};
     text[0] = 0;
 }
 
 void phrase_add(struct phrase *phrase, const char *format, ...)
 {
-    size_t left = phrase->room - phrase->size;
+    size_t left = phrase->capacity - phrase->size;
     va_list arguments;
     va_start(arguments, format);
     int size = vsnprintf(phrase->text + phrase->size, left, format, arguments);
@@ -24,7 +24,7 @@ void phrase_add(struct phrase *phrase, const char *format, ...)
     phrase->size += MIN_OF((size_t)MAX_OF(size, 0), left - 1);
 }
 
-const char *phrase_joint(size_t index, size_t count)
+const char *phrase_separator(size_t index, size_t count)
 {
     return index == 0 ? "" : index + 1 == count ? " and " : ", ";
 }
@@ -54,14 +54,15 @@ static void add_value(struct phrase *phrase, int32_t value, const char *const *n
         phrase_add(phrase, "%d", (int)value);
 }
 
-// How many values follow each other from the lowest of `bits` on.
+// Returns the number of consecutive set bits, starting at the lowest one.
 static int32_t run_length(uint64_t bits)
 {
     uint64_t shifted = bits >> __builtin_ctzll(bits);
     return ~shifted ? __builtin_ctzll(~shifted) : 64;
 }
 
-// In a list a run of three or more is one item, "9 to 17"; a shorter one is as many items as values.
+// Returns how many values the next list item covers. Three or more consecutive values form one item, "9 to
+// 17".
 static int32_t item_length(uint64_t bits)
 {
     int32_t length = run_length(bits);
@@ -92,7 +93,7 @@ void phrase_add_values(struct phrase *phrase, uint64_t bits, const char *const *
         count++;
     for (uint64_t rest = bits; rest; rest = without(rest, item_length(rest)), index++) {
         int32_t first = __builtin_ctzll(rest), length = item_length(rest);
-        phrase_add(phrase, "%s", phrase_joint(index, count));
+        phrase_add(phrase, "%s", phrase_separator(index, count));
         add_value(phrase, first, names);
         if (length > 1) {
             phrase_add(phrase, " to ");

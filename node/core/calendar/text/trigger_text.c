@@ -98,5 +98,5 @@ void trigger_text_print(const struct definition_trigger *trigger, char *out)
         phrase_add(&phrase, "news");
         break;
     }
-    name_trim(out); // this is sent as text
+    name_trim(out); // the label is sent as a text field and must be valid after truncation
 }

@@ -1,8 +1,8 @@
-// trigger_text.h - a trigger named in a few words, as its author wrote it: "cron */5 * * * *", "event
+// trigger_text.h - a short label for a trigger as it was written, such as "cron */5 * * * *" or "event
 // deploy".
 //
-// Tells the triggers of one job apart: in `runs` and `why`, and for a command in KATYDID_TRIGGER. What a
-// trigger means is explain.h's.
+// The label identifies the trigger in `runs`, `why` and KATYDID_TRIGGER. For a full description, see
+// explain.h.
 #ifndef NODE_CORE_CALENDAR_TEXT_TRIGGER_TEXT_H
 #define NODE_CORE_CALENDAR_TEXT_TRIGGER_TEXT_H
 
@@ -10,7 +10,7 @@
 
 enum { TRIGGER_TEXT_SIZE = LIMIT_TEXT_SIZE_MAX };
 
-// `out` holds TRIGGER_TEXT_SIZE; what does not fit is cut off. Instants are in UTC.
+// Prints the label into `out` (TRIGGER_TEXT_SIZE bytes), truncating if needed. Instants are in UTC.
 void trigger_text_print(const struct definition_trigger *trigger, char *out);
 
 #endif

@@ -1,17 +1,20 @@
-// check.h - may this START run? The rules of the runner, one function each, in order.
+// check.h - start authorization: decides whether the runner may execute a START frame.
 //
-//  0 it is fresh, and the runner was not away since the network process last took its jobs
-//  1 the definition is known, is the one in force, its job is neither deleted nor paused, and this build
-//    can do all it needs
-//  2 its signer may still say this, for this namespace, user and node; the machine's policy allows it
-//  3 it is meant for this node, and is one of the parts that the definition has (proto/parts.h)
-//  4 it is due: recomputed from the signed triggers with our own zone data and clock, or ordered
-//  5 this attempt has not been made, the job is not busy here, and there is room
-//  6 at most once: not in this build
-//  7 nothing of it pretends to be ours
-// (8, the start itself, is start.h's; 9 to 11, the conditions of the job, come before it: start_when.c.)
-// The first rule that fails is the answer: DENIED {rule, reason}. Nothing here changes anything but the
-// count of starts per second.
+// The runner rules are checked in order, one function each:
+//    0 the frame is fresh, and the runner has not been paused since the network process last took over its
+//    jobs 1 the definition is known and current, the job is neither deleted nor paused, and this build
+//    supports
+//      every feature that it needs
+//    2 the signer is still authorized for this namespace, user and node, and the local policy allows the job
+//    3 the start targets this node and names a task that the definition has (proto/parts.h)
+//    4 the run is due (recomputed from the signed triggers with our own zone data and clock) or was requested
+//    5 the attempt is not a replay, and the concurrency and capacity limits allow it
+//    6 the job does not ask for at-most-once execution, which this build does not support
+//    7 the job sets no reserved environment variable
+// Runner rule 8 is the process start itself (start.h). Runner rules 9 to 11, the job's conditions, are
+// checked before it (start_when.c).
+// The first rule that fails produces DENIED {rule, reason}. Checking changes no state except the start rate
+// limiter.
 #ifndef NODE_IO_RUNNER_AUTHORIZE_CHECK_H
 #define NODE_IO_RUNNER_AUTHORIZE_CHECK_H
 
@@ -27,102 +30,108 @@
 
 enum {
     CHECK_DENIED = 1,
-    CHECK_NEED, // a record is not here: ask for it, then check again
+    CHECK_NEED, // a record is missing; request it, then check again
 };
 enum {
-    CHECK_FRESH_MS = 2000,        // older STARTs are stale
-    CHECK_RATE_PER_SECOND = 2000, // starts, all jobs together
+    CHECK_FRESH_MS = 2000,        // a START older than this is stale
+    CHECK_RATE_PER_SECOND = 2000, // limit on starts, summed over all jobs
     CHECK_RATE_BURST = 4000,
 };
 
 #define CHECK_HOUR_MS (3600 * 1000LL)
 #define CHECK_DAY_MS  (24 * CHECK_HOUR_MS)
 
-// What the rules look at. Borrowed.
-struct check_world {
-    struct evidence *evidence;
+// The runner state that the rules read. All pointers are borrowed.
+struct check_context {
+    struct evidence *verified;
     struct zone_files *zones;
-    const struct seen *seen;
-    const struct pace *pace;
+    const struct seen *replay_guard;
+    const struct pace *rate_limit;
     const struct processes *processes;
-    const struct watches *watches;
+    const struct watches *watchers;
     struct policy *policies[2];
     struct account_cache *accounts;
     const uint8_t *boot; // boot id of this machine, 16 bytes
-    const char *refuses; // NULL: starts are accepted; else why not (rule 0)
+    const char *refusal; // reason to refuse all starts (runner rule 0), or NULL
     int64_t wall_ms;
     uint64_t now_ms;
     uint64_t boottime_ns;
-    // The count of starts: tokens in thousandths, filled up as time goes by.
+    // Token bucket that limits the start rate, in thousandths of a token.
     uint64_t *tokens;
     uint64_t *tokens_at_ms;
 };
 
-// What the rules work out; valid as long as the world does not change, until check_deinit.
+// The state and results of one authorization check. Valid until check_deinit, provided that `context` does
+// not change.
 struct check {
-    const struct check_world *world;
+    const struct check_context *context;
     const struct frame_start *start;
-    const struct definition_cache_entry *entry; // NULL: no such definition here
+    const struct definition_cache_entry *entry; // cached definition, or NULL if unknown
     const struct directory_node *self;
-    const struct shown_order *order; // NULL: not an order
+    const struct shown_request *request; // run request, or NULL if not a manual run
     struct arena arena;
     struct definition definition;
-    struct hash job_hash; // of the name and life: by which live runs are counted
+    struct hash job_hash; // hash of job name and incarnation; key for counting live runs
     struct ledger_occurrence occurrence;
-    struct run_id run; // zero when there is no definition to compute it from
+    struct run_id run; // run id, or zero if the definition is unknown
     struct seen_key key;
-    const struct shown_cause *shown;     // the ends it comes after; NULL: it comes after none
-    struct pace_after after;             // then: how it counts for pace.h
-    const struct shown_event *event;     // that it starts for; NULL: none
-    const struct directory_node *member; // whose coming or going it starts for; NULL: none
-    size_t starts_per_hour;              // of this trigger and part; 0: no bound
-    int64_t happened_ms;                 // when what it is for happened; 0: it has a due time, or is an order
-    struct account user;                 // name only when there is no such user
-    enum reason_code user_trouble;       // why there is no account (takes the name); 0: there is one
-    bool is_user_late;                   // there may be one in a moment
-    const struct watches_news *news;     // of a file; NULL: it is not about one
-    struct hash needed;                  // CHECK_NEED
-    uint8_t rule;                        // CHECK_DENIED
+    const struct shown_cause *upstream;       // upstream results that trigger the run, or NULL
+    struct pace_after after;                  // rate limit entry of a dependency-triggered run
+    const struct shown_event *event;          // event that triggers the run, or NULL
+    const struct directory_node *member;      // node whose membership change triggers the run, or NULL
+    size_t starts_per_hour;                   // limit for this trigger and task, or 0 for no limit
+    int64_t event_ms;                         // time of the trigger event, or 0 for scheduled and manual runs
+    struct account user;                      // account to run as; only the name is set if the lookup failed
+    enum reason_code user_error;              // why the account lookup failed (takes the user name), or 0
+    bool is_user_pending;                     // the account lookup is still in progress
+    const struct watches_change *file_change; // file change that triggers the run, or NULL
+    struct hash needed;                       // hash of the missing record, after CHECK_NEED
+    uint8_t rule;                             // number of the rule that failed, after CHECK_DENIED
     struct reason reason;
 };
 
-// 0, CHECK_DENIED or CHECK_NEED.
-int check_start(struct check *check, const struct check_world *world,
+// Applies runner rules 0 to 7 to a START frame. Returns 0, CHECK_DENIED or CHECK_NEED.
+int check_start(struct check *check, const struct check_context *context,
                 const struct frame_start *start) WARN_UNUSED;
-// Rules 1 to 3 alone: may runs of this definition's job be started here at all? Of `start` only the
-// definition counts. The same outcomes.
-int check_standing(struct check *check, const struct check_world *world,
-                   const struct frame_start *start) WARN_UNUSED;
+// Checks whether the job may run on this node at all (runner rules 1 to 3). Reads only the definition hash
+// from `start`. Returns the same values as check_start.
+int check_eligibility(struct check *check, const struct check_context *context,
+                      const struct frame_start *start) WARN_UNUSED;
 void check_deinit(struct check *check);
 
-// For check*.c: these record the reason and return CHECK_DENIED. check_deny takes what reason_make does.
+// Helpers for the rules. Both record the reason and return CHECK_DENIED; check_deny takes the arguments of
+// reason_make.
 int check_deny_for(struct check *check, const char *reason);
 #define check_deny(check, ...) check_deny_for((check), reason_make(__VA_ARGS__).packed)
 int check_need(struct check *check, const struct hash *record); // returns CHECK_NEED
 // Checks that the signer may still cause this start. If not, denies it with `code`, which takes one text.
 int check_permission(struct check *check, enum reason_code code, const struct node_id *signer,
                      const struct permission_request *request);
-bool check_is_order(const struct check *check);
-bool check_is_backfill(const struct check *check);    // a past due time, by an order
-uint32_t check_part_count(const struct check *check); // starts that a due time may have here: at least 1
-// It names a cause that no due time of a calendar or an interval has.
+bool check_is_manual(const struct check *check);
+bool check_is_backfill(const struct check *check);    // true if a run request asks for a past due time
+uint32_t check_part_count(const struct check *check); // number of tasks per due time, at least 1
+// Returns true if the start names a cause, such as an event or a run request, that a calendar or interval
+// trigger cannot have.
 bool check_has_other_cause(const struct check *check);
-// The journal may forget old marks of a series and then denies whatever is older. This makes the cause of the
-// start a series of its own.
-void check_part_series(struct check *check);
-// What the definition's times are in; NULL: denied.
+// Puts the start in a replay-guard series of its own, derived from its cause. Otherwise it could be denied
+// for being older than the entries that have expired from its series.
+void check_use_own_series(struct check *check);
+// Returns the time zone of the definition. Denies the start and returns NULL if the zone is not loaded.
 const struct zone *check_zone(struct check *check);
-// How long waiting in a queue, and the attempts before this one, may have taken.
+// Returns the longest delay that queueing and earlier attempts can have added to this start.
 int64_t check_waiting_ms(const struct check *check);
-// What starts of an interval by a corrected clock cost, and up to where they are paid for (pace.h).
+// Rate limit for interval starts under a corrected clock (pace.h). These return the cost of one start, and
+// the time since boot up to which earlier starts have used the budget.
 uint64_t check_period_ns(const struct definition_trigger *trigger);
 uint64_t check_paid_ns(const struct check *check, const struct definition_trigger *trigger);
-// What a right clock shows, by what START says of ours; only intervals may go by that.
+// Returns the wall time, corrected by the clock offset in the START frame. Only interval triggers may rely on
+// it.
 int64_t check_wall_ms(const struct check *check);
-// Rule 2 for an order, if it is one. From then on `definition` has the command as ordered; check_order.c
-int check_order(struct check *check);
-int check_due(struct check *check); // rule 4; check_due.c
-// Rule 4 for a trigger without a calendar; check_happening.c
-int check_happening(struct check *check, const struct definition_trigger *trigger);
+// Applies runner rule 2 to the run request, if there is one, and merges its arguments and variables into
+// `definition`.
+int check_run_request(struct check *check);
+int check_due(struct check *check); // applies runner rule 4
+// Applies runner rule 4 to a trigger that has no calendar.
+int check_event(struct check *check, const struct definition_trigger *trigger);
 
 #endif

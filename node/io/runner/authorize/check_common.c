@@ -18,9 +18,9 @@ int check_need(struct check *check, const struct hash *record)
     return CHECK_NEED;
 }
 
-bool check_is_order(const struct check *check)
+bool check_is_manual(const struct check *check)
 {
-    return check->start->trigger == FRAME_TRIGGER_ORDER;
+    return check->start->trigger == FRAME_TRIGGER_MANUAL;
 }
 
 bool check_is_backfill(const struct check *check)
@@ -36,19 +36,19 @@ uint32_t check_part_count(const struct check *check)
 int check_permission(struct check *check, enum reason_code code, const struct node_id *signer,
                      const struct permission_request *request)
 {
-    // The correction comes from the network process, so it may only make it later.
-    int64_t wall_ms = MAX_OF(check->world->wall_ms, check_wall_ms(check));
+    // The clock correction comes from the untrusted network process, so it may only move the time forward.
+    int64_t wall_ms = MAX_OF(check->context->wall_ms, check_wall_ms(check));
     enum permission permission =
-        permission_judge_at(&check->world->evidence->authority, signer, request, wall_ms);
+        permission_check_at(&check->context->verified->authority, signer, request, wall_ms);
     return permission == PERMISSION_GRANTED ? 0 : check_deny(check, code, permission_text(permission));
 }
 
 int64_t check_wall_ms(const struct check *check)
 {
-    return check->world->wall_ms + check->start->clock_offset_ms;
+    return check->context->wall_ms + check->start->clock_offset_ms;
 }
 
-// How long the attempts before this one may have taken, with what was waited between them.
+// Returns the longest time that the earlier attempts and their retry delays can have taken.
 static int64_t earlier_attempts_ms(const struct check *check)
 {
     const struct definition *definition = &check->definition;
@@ -68,8 +68,8 @@ static int64_t earlier_attempts_ms(const struct check *check)
     return MIN_OF(sum_ms, SEEN_AGE_MS);
 }
 
-// What waiting adds: for a busy job or a slot up to a day, for the attempts before this one what they took.
-// A part has waited for those before it, within the same day.
+// Allows one day for waiting on a busy job, a slot or earlier tasks, plus the duration of the earlier
+// attempts.
 int64_t check_waiting_ms(const struct check *check)
 {
     bool waited =
@@ -79,7 +79,7 @@ int64_t check_waiting_ms(const struct check *check)
 
 const struct zone *check_zone(struct check *check)
 {
-    const struct zone *zone = zone_files_zone(check->world->zones, check->definition.zone);
+    const struct zone *zone = zone_files_zone(check->context->zones, check->definition.zone);
     if (!zone && !due_needs_zone(&check->definition))
         return zone_utc();
     if (!zone)
@@ -87,7 +87,7 @@ const struct zone *check_zone(struct check *check)
     return zone;
 }
 
-void check_part_series(struct check *check)
+void check_use_own_series(struct check *check)
 {
     uint64_t part;
     memcpy(&part, check->start->cause_record.b, sizeof part);
@@ -97,6 +97,6 @@ void check_part_series(struct check *check)
 bool check_has_other_cause(const struct check *check)
 {
     enum frame_cause cause = check->start->cause;
-    return cause == FRAME_ORDERED || cause == FRAME_EVENT || cause == FRAME_UPSTREAM || cause == FRAME_BOOT ||
+    return cause == FRAME_MANUAL || cause == FRAME_EVENT || cause == FRAME_UPSTREAM || cause == FRAME_BOOT ||
            cause == FRAME_MEMBER || cause == FRAME_FILE || !hash_is_zero(&check->start->cause_record);
 }

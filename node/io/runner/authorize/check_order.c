@@ -1,6 +1,8 @@
-// check_order.c - rule 2 for an order: may its signer say this, and what does it make of the command?
+// check_run_request.c - runner rule 2 for run requests: checks the signer's permission and applies the
+// request's overrides.
 //
-// The changes go into the check's own copy of the definition, so the policy and the start see the same.
+// The overrides go into the check's own copy of the definition, so the policy checks the same command that is
+// started.
 #include <string.h>
 
 #include "node/io/runner/authorize/check.h"
@@ -8,9 +10,10 @@
 
 static bool change_arguments(struct definition *definition, const struct order *order, struct arena *arena)
 {
-    const char *const shell[] = {"/bin/sh", "-c", definition->shell, "/bin/sh"}; // the last is $0
+    // The last argument becomes $0
+    const char *const shell[] = {"/bin/sh", "-c", definition->shell, "/bin/sh"};
     size_t kept = definition->shell ? COUNT_OF(shell) : 1;
-    const char **argv = arena_take(arena, kept + order->argument_count, sizeof *argv);
+    const char **argv = arena_alloc(arena, kept + order->argument_count, sizeof *argv);
     if (!argv)
         return false;
     memcpy(argv, definition->shell ? shell : definition->argv, kept * sizeof *argv);
@@ -22,11 +25,12 @@ static bool change_arguments(struct definition *definition, const struct order *
     return true;
 }
 
-// Of two with one name the later counts (environment.h).
+// Appends the request's environment variables, which override those of the same name in the definition.
+// Returns false if the arena is full.
 static bool add_variables(struct definition *definition, const struct order *order, struct arena *arena)
 {
     size_t count = definition->environment_count;
-    struct definition_pair *pairs = arena_take(arena, count + order->variable_count, sizeof *pairs);
+    struct definition_pair *pairs = arena_alloc(arena, count + order->variable_count, sizeof *pairs);
     if (!pairs)
         return false;
     for (size_t i = 0; i < count; i++)
@@ -49,24 +53,24 @@ static int change_command(struct check *check, const struct order *order)
     struct definition *definition = &check->definition;
     if (strcmp(order->user, definition->user) != 0)
         return check_deny(check, REASON_REQUEST_OTHER_USER, order->user, definition->user);
-    arena_allow(&check->arena, order_words_size(order));
+    arena_allow(&check->arena, order_override_size(order));
     if ((order->has_arguments && !change_arguments(definition, order, &check->arena)) ||
         (order->variable_count && !add_variables(definition, order, &check->arena)))
         return check_deny(check, REASON_REQUEST_TOO_LARGE);
     return 0;
 }
 
-int check_order(struct check *check)
+int check_run_request(struct check *check)
 {
-    if (!check_is_order(check) && !check_is_backfill(check))
+    if (!check_is_manual(check) && !check_is_backfill(check))
         return 0;
-    if (!check->order)
+    if (!check->request)
         return check_need(check, &check->start->cause_record);
-    const struct order *order = &check->order->order;
+    const struct order *order = &check->request->request;
     struct permission_request request =
         permission_order_request(order->namespace_name, order->user, order->stamp, order->authority_number);
-    request.record = &check->order->id;
+    request.record = &check->request->id;
     request.labels = &check->self->labels;
-    int outcome = check_permission(check, REASON_REQUEST_NOT_PERMITTED, &check->order->signer, &request);
+    int outcome = check_permission(check, REASON_REQUEST_NOT_PERMITTED, &check->request->signer, &request);
     return outcome || !order_changes_command(order) ? outcome : change_command(check, order);
 }

@@ -19,7 +19,7 @@ struct pace_interval *pace_find_interval(const struct pace *pace, const struct h
     return NULL;
 }
 
-void pace_note_interval(struct pace *pace, const struct pace_interval *started)
+void pace_record_interval(struct pace *pace, const struct pace_interval *started)
 {
     struct pace_interval *item = pace_find_interval(pace, &started->job, started->trigger);
     if (!item)

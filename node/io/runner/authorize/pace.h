@@ -1,18 +1,17 @@
-// pace.h - how often jobs have started here where no calendar bounds that: intervals, and jobs after others.
+// pace.h - rate limits for starts that no calendar bounds: intervals and dependency triggers.
 //
-// A due time of a trigger whose period counts from the end of a run cannot be recomputed from the definition
-// alone. What the runner can see to is that no two of them start closer than the period, by the time since
-// boot, which nobody sets. Attempts and parts of one due time follow each other as they have to. Kept in
-// memory: a runner that begins anew has nothing running either.
+// An interval that counts from the end of a run has due times that cannot be recomputed from the definition.
+// The runner only enforces that two starts are at least one period apart, measured in time since boot, which
+// cannot be set. Attempts and tasks of one due time are exempt. The state is in memory only: a restarted
+// runner has no running jobs.
 //
-// An anchored interval may be started on a machine whose clock is wrong, by the network process's word for
-// how wrong it is. It can lie about that, so its due times are not what bounds it: each start costs a period,
-// by the time since boot. What was saved up is good for PACE_SAVED_MAX starts (as many as may queue up),
-// and nobody begins with more than two.
+// An anchored interval may start on a machine whose clock is wrong, using the offset that the network process
+// reports. That offset may be forged, so a token bucket applies: each start costs one period of time since
+// boot. The bucket holds up to PACE_SAVED_MAX starts (the most that can queue up) and initially allows two.
 //
-// Starts by what only the network process has seen are counted for the last hour, in a ring; each occurrence
-// counts once, however often it is tried. When it is full the oldest start is forgotten: many jobs together
-// are bounded by the starts per second of check.h.
+// Dependency-triggered starts of the last hour are counted in a ring buffer, once per occurrence regardless
+// of retries. When the ring is full the oldest entry is overwritten; the global start rate limit in check.h
+// still applies.
 #ifndef NODE_IO_RUNNER_AUTHORIZE_PACE_H
 #define NODE_IO_RUNNER_AUTHORIZE_PACE_H
 
@@ -24,38 +23,39 @@ enum {
     PACE_AFTER_COUNT_MAX = 1024,
 };
 
-struct pace_interval { // when a trigger last started
-    struct hash job;   // check.h
+struct pace_interval { // the last start of an interval trigger
+    struct hash job;   // job_hash of struct check
     uint16_t trigger;
     struct seen_key last;
-    uint64_t started_ns; // since boot
-    uint64_t paid_ns; // since boot: what started by a corrected clock is paid for up to here; 0: nothing did
+    uint64_t started_ns; // time of the start, since boot
+    uint64_t paid_ns; // time since boot up to which clock-corrected starts have used the budget, or 0 if none
 };
 
 struct pace_after {
-    struct hash job, upstream; // which was started, and the one it came after; zero: several together
+    struct hash job, upstream; // the started job and its upstream job (zero if it waits for several)
     struct hash cause;
     uint64_t at_ms; // monotonic
 };
 
 struct pace {
-    // Owned, in no order; one a trigger that operators signed: they are the bound.
+    // Owned, unordered. There is one entry per operator-signed trigger, which bounds the size.
     struct pace_interval *intervals;
     size_t interval_count, interval_capacity;
-    struct pace_after *afters; // owned; NULL until the first
+    struct pace_after *afters; // owned ring buffer; NULL until first used
     size_t after_count, next_after;
 };
 
-void pace_deinit(struct pace *pace); // safe on a zeroed one
+void pace_deinit(struct pace *pace); // safe on a zeroed struct
 
-// NULL: nothing of it has started.
+// Returns the last start of an interval trigger, or NULL if it has never started.
 struct pace_interval *pace_find_interval(const struct pace *pace, const struct hash *job, uint16_t trigger);
-// Up to where the starts before this one are paid for; the next is allowed once that has passed.
+// Returns the time since boot up to which earlier starts have used the budget. The next start is allowed
+// after that time.
 uint64_t pace_paid_ns(const struct pace *pace, const struct hash *job, uint16_t trigger, uint64_t period_ns,
                       uint64_t now_ns);
-void pace_note_interval(struct pace *pace, const struct pace_interval *started);
+void pace_record_interval(struct pace *pace, const struct pace_interval *started);
 
-// False: the job was started too often after that one, within the hour before start->at_ms.
+// Returns false if this upstream job has triggered the job too often in the hour before start->at_ms.
 bool pace_allows_after(const struct pace *pace, const struct pace_after *start);
 void pace_add_after(struct pace *pace, const struct pace_after *start);
 

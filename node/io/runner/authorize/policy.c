@@ -44,8 +44,8 @@ void policy_deinit(struct policy *policy)
     *policy = (struct policy){0};
 }
 
-// Cuts the next word off; NULL: none left.
-static char *take_word(char **rest)
+// Splits off and returns the next word, or NULL at the end of the line.
+static char *next_word(char **rest)
 {
     char *word = *rest + strspn(*rest, " \t\r");
     size_t size = strcspn(word, " \t\r");
@@ -56,8 +56,8 @@ static char *take_word(char **rest)
     return word;
 }
 
-// The rest of the line, without space around it.
-static char *take_rest(char *rest)
+// Returns `rest` with leading and trailing whitespace removed.
+static char *trim(char *rest)
 {
     rest += strspn(rest, " \t\r");
     size_t size = strlen(rest);
@@ -78,19 +78,19 @@ static bool read_subject(const char *word, enum subject *ret)
     return false;
 }
 
-// False: a line that is neither empty, a comment, nor a rule.
+// Parses one line and adds its rule to the policy. Returns false on a syntax error.
 static bool read_line(struct policy *policy, char *text, unsigned number)
 {
     struct policy_line line = {.number = number};
-    char *rest = text, *verb = take_word(&rest);
+    char *rest = text, *verb = next_word(&rest);
     if (!verb || verb[0] == '#')
         return true;
     line.allows = strcmp(verb, "allow") == 0;
     bool known = line.allows || strcmp(verb, "deny") == 0;
-    if (!known || !read_subject(take_word(&rest), &line.subject) ||
+    if (!known || !read_subject(next_word(&rest), &line.subject) ||
         policy->line_count >= POLICY_LINE_COUNT_MAX)
         return false;
-    char *pattern = take_rest(rest);
+    char *pattern = trim(rest);
     if (!pattern[0])
         return false;
     line.pattern = base_copy_text(pattern);

@@ -1,12 +1,14 @@
-// policy.h - what the owner of this machine forbids, whatever operators sign: /etc/katydid/policy.
+// policy.h - local execution policy (/etc/katydid/policy), with which a machine's owner restricts signed
+// jobs.
 //
-// Lines: `allow|deny user|namespace|command PATTERN`, read from the top, the first that matches decides;
-// none matches: allowed. `#` begins a comment. PATTERN is a shell pattern (* ? [...]) and must match the
-// whole; a command is its arguments joined by single spaces, a shell job's "/bin/sh -c TEXT". A policy
-// only narrows: `agent --policy FILE` adds a second one and both must allow. A line that cannot be read,
-// a file that others may write, or a --policy FILE that is not there: nothing starts.
-// The command of a condition is judged as a shell job of its own: both must be allowed.
-// `privileges` and `background` are subjects too, with the words of a job file: `deny privileges gain`.
+// Each line is `allow|deny user|namespace|command PATTERN`. The first matching line decides; if none matches,
+// the job is allowed. `#` starts a comment. PATTERN is a shell pattern (* ? [...]) that must match the entire
+// value. A command is matched as its arguments joined by single spaces, or as "/bin/sh -c TEXT" for a shell
+// job. A condition command is checked as a separate shell job, and must be allowed too. `privileges` and
+// `background` can also be matched, with their job-file values: `deny privileges gain`.
+//
+// A policy can only restrict. `agent --policy FILE` adds a second one, and both must allow the job. No job
+// starts if a line is invalid, other users can write the file, or the --policy file is missing.
 #ifndef NODE_IO_RUNNER_AUTHORIZE_POLICY_H
 #define NODE_IO_RUNNER_AUTHORIZE_POLICY_H
 
@@ -23,19 +25,20 @@ enum {
 };
 
 struct policy {
-    const char *path; // borrowed; NULL: no policy
+    const char *path; // borrowed; NULL if there is no policy
     bool may_be_missing;
     bool is_read;
-    struct stat status;        // of the file as last read
+    struct stat status;        // file status at the last read
     struct policy_line *lines; // owned
     size_t line_count;
-    struct reason problem; // "": none; otherwise nothing starts
+    struct reason problem; // error that blocks all starts, or empty
 };
 
 void policy_init(struct policy *policy, const char *path, bool may_be_missing);
-void policy_deinit(struct policy *policy); // safe on a zeroed one
+void policy_deinit(struct policy *policy); // safe on a zeroed struct
 
-// Reads the file again when it changed. False: denied, and the reason says by which line.
+// Returns true if the policy allows the job; otherwise `ret_reason` names the denying line. Reloads the file
+// if it has changed.
 bool policy_allows(struct policy *policy, const struct definition *definition,
                    struct reason *ret_reason) WARN_UNUSED;
 

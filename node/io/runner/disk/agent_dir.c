@@ -65,7 +65,7 @@ void agent_dir_close(struct agent_dir *dir)
     dir->path = NULL;
 }
 
-static int make_mark(int directory, const char *name)
+static int create_marker(int directory, const char *name)
 {
     int file = openat(directory, name, O_WRONLY | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
     if (file < 0)
@@ -82,32 +82,32 @@ static char *leaving_path(const char *path)
     return text;
 }
 
-int agent_dir_ask_to_leave(const char *path)
+int agent_dir_request_leave(const char *path)
 {
     AUTO_FREE char *text = leaving_path(path);
-    return make_mark(AT_FDCWD, text);
+    return create_marker(AT_FDCWD, text);
 }
 
-void agent_dir_take_back_leave(const char *path)
+void agent_dir_cancel_leave(const char *path)
 {
     AUTO_FREE char *text = leaving_path(path);
     unlink(text);
 }
 
-bool agent_dir_is_asked_to_leave(const struct agent_dir *dir)
+bool agent_dir_is_leaving(const struct agent_dir *dir)
 {
-    return file_is_there(dir->runner, LEAVING_FILE);
+    return file_exists(dir->runner, LEAVING_FILE);
 }
 
 int agent_dir_mark_left(const struct agent_dir *dir)
 {
-    int r = make_mark(dir->runner, LEFT_FILE);
+    int r = create_marker(dir->runner, LEFT_FILE);
     return r == 0 && fsync(dir->runner) ? -errno : r;
 }
 
 bool agent_dir_has_left(const struct agent_dir *dir)
 {
-    return file_is_there(dir->runner, LEFT_FILE);
+    return file_exists(dir->runner, LEFT_FILE);
 }
 
 bool agent_dir_has_own_network_user(const struct agent_dir *dir)
@@ -115,7 +115,7 @@ bool agent_dir_has_own_network_user(const struct agent_dir *dir)
     return dir->network_user != geteuid();
 }
 
-// May somebody who is neither owner nor group pass through every folder from / to `path`?
+// Returns true if every directory from / to `path` is searchable by other users.
 static bool others_can_reach(const char *path)
 {
     char real[PATH_MAX];
@@ -130,8 +130,9 @@ static bool others_can_reach(const char *path)
     return true;
 }
 
-// Root in a container may have been left without that.
-static bool can_become_others(void)
+// Returns true if the process may switch users and change file owners. Root in a container may lack these
+// capabilities.
+static bool can_switch_user(void)
 {
     const uint32_t needed = 1u << CAP_CHOWN | 1u << CAP_SETGID | 1u << CAP_SETUID;
     struct __user_cap_header_struct header = {.version = _LINUX_CAPABILITY_VERSION_3};
@@ -144,7 +145,7 @@ static void choose_network_user(struct agent_dir *dir)
 {
     struct passwd entry, *found = NULL;
     char memory[4096];
-    if (!can_become_others() || !others_can_reach(dir->path))
+    if (!can_switch_user() || !others_can_reach(dir->path))
         return;
     if (getpwnam_r(AGENT_DIR_NETWORK_USER, &entry, memory, sizeof memory, &found) == 0 && found &&
         found->pw_uid != 0) {
@@ -166,17 +167,17 @@ static int take_lock(struct agent_dir *dir)
         long number = size > 0 ? strtol(pid, NULL, 10) : 0;
         return refuse(
             dir, AGENT_DIR_LOCKED,
-            "an agent (pid %ld) already runs on %s; another node needs a directory of its own: --dir", number,
-            dir->path);
+            "an agent (pid %ld) is already running in %s; use --dir to give another node its own directory",
+            number, dir->path);
     }
     int length = snprintf(pid, sizeof pid, "%ld\n", (long)getpid());
-    // The number is for people. It is written over the old one: a full disk has room for that.
+    // The pid is informational. It overwrites the old one in place, which also works on a full disk.
     if (pwrite(dir->lock, pid, (size_t)length, 0) == length && ftruncate(dir->lock, length) != 0)
         return refuse_errno(dir, "lock");
     return 0;
 }
 
-// Opens `name` below DIR ("": DIR itself) and checks what it is and who owns it.
+// Opens the subdirectory `name` ("" for DIR itself) and checks its owner and mode.
 static int open_checked(struct agent_dir *dir, const char *name, mode_t widest, uid_t owner, int *ret_fd)
 {
     struct stat status;
@@ -187,17 +188,18 @@ static int open_checked(struct agent_dir *dir, const char *name, mode_t widest, 
         return refuse_errno(dir, name);
     *ret_fd = fd;
     if (status.st_uid != owner && status.st_uid != geteuid())
-        return refuse(dir, AGENT_DIR_REFUSED, "%s%s%s belongs to uid %ld: type chown -R %ld %s%s%s",
+        return refuse(dir, AGENT_DIR_REFUSED, "%s%s%s is owned by uid %ld; run chown -R %ld %s%s%s",
                       dir->path, slash, name, (long)status.st_uid, (long)owner, dir->path, slash, name);
     mode_t wide = (status.st_mode & 07777) & ~widest;
     if (wide)
-        return refuse(dir, AGENT_DIR_REFUSED, "%s%s%s has mode %04o, wider than %04o: type chmod %o %s%s%s",
-                      dir->path, slash, name, (unsigned)(status.st_mode & 07777), (unsigned)widest,
-                      (unsigned)widest, dir->path, slash, name);
+        return refuse(dir, AGENT_DIR_REFUSED,
+                      "%s%s%s has mode %04o, more permissive than %04o; run chmod %o %s%s%s", dir->path,
+                      slash, name, (unsigned)(status.st_mode & 07777), (unsigned)widest, (unsigned)widest,
+                      dir->path, slash, name);
     return 0;
 }
 
-static int make_folder(struct agent_dir *dir, int parent, const char *name)
+static int make_directory(struct agent_dir *dir, int parent, const char *name)
 {
     if (mkdirat(parent, name, MODE_PRIVATE) != 0 && errno != EEXIST)
         return refuse_errno(dir, name);
@@ -206,7 +208,7 @@ static int make_folder(struct agent_dir *dir, int parent, const char *name)
 
 static int make_net(struct agent_dir *dir)
 {
-    int r = make_folder(dir, dir->directory, "net");
+    int r = make_directory(dir, dir->directory, "net");
     if (r == 0)
         r = open_checked(dir, "net", MODE_PRIVATE, dir->network_user, &dir->net);
     if (r == 0 && fchown(dir->net, dir->network_user, dir->network_group) != 0)
@@ -216,16 +218,16 @@ static int make_net(struct agent_dir *dir)
 
 static int make_runner(struct agent_dir *dir)
 {
-    int r = make_folder(dir, dir->directory, "runner");
+    int r = make_directory(dir, dir->directory, "runner");
     if (r == 0)
         r = open_checked(dir, "runner", MODE_PRIVATE, geteuid(), &dir->runner);
     if (r == 0)
-        r = make_folder(dir, dir->runner, "secrets");
+        r = make_directory(dir, dir->runner, "secrets");
     return r;
 }
 
-// An existing folder is taken over only when it is empty or holds what an earlier attempt left.
-static bool is_ours_to_take(const char *path)
+// Returns true if an existing directory is empty or was set up by an earlier attempt.
+static bool is_reusable(const char *path)
 {
     struct stat status;
     char runner[PATH_MAX];
@@ -245,19 +247,19 @@ static bool is_ours_to_take(const char *path)
 static int make_top(struct agent_dir *dir)
 {
     struct stat status;
-    int r = file_make_above(dir->path, 0755);
+    int r = file_make_parents(dir->path, 0755);
     bool made = r == 0 && mkdir(dir->path, MODE_DIR) == 0;
     if (r == 0 && !made)
         r = -errno;
     if (r < 0 && r != -EEXIST)
-        return refuse(dir, AGENT_DIR_REFUSED, "%s: %s; choose another place with --dir", dir->path,
+        return refuse(dir, AGENT_DIR_REFUSED, "%s: %s; choose another directory with --dir", dir->path,
                       strerror(-r));
-    if (!made && !is_ours_to_take(dir->path))
-        return refuse(dir, AGENT_DIR_REFUSED, "%s is not an empty folder: choose another with --dir",
+    if (!made && !is_reusable(dir->path))
+        return refuse(dir, AGENT_DIR_REFUSED, "%s is not an empty directory; choose another with --dir",
                       dir->path);
     if (stat(dir->path, &status) != 0)
         return refuse_errno(dir, "");
-    if (status.st_uid == geteuid() && chmod(dir->path, MODE_DIR) != 0) // whatever the umask was
+    if (status.st_uid == geteuid() && chmod(dir->path, MODE_DIR) != 0) // override the umask
         return refuse_errno(dir, "");
     return 0;
 }
@@ -268,10 +270,12 @@ static int refuse_taken(struct agent_dir *dir)
     if (fstatat(dir->runner, "pin", &status, AT_SYMLINK_NOFOLLOW) != 0)
         return errno == ENOENT ? 0 : refuse_errno(dir, "runner/pin");
     if (agent_dir_has_left(dir))
-        return refuse(dir, AGENT_DIR_TAKEN,
-                      "%s is of a node that left its fleet: erase it with katydid leave --erase --dir %s",
-                      dir->path, dir->path);
-    return refuse(dir, AGENT_DIR_TAKEN, "a node already lives in %s; choose another with --dir", dir->path);
+        return refuse(
+            dir, AGENT_DIR_TAKEN,
+            "%s belongs to a node that left its fleet; erase it with katydid leave --erase --dir %s",
+            dir->path, dir->path);
+    return refuse(dir, AGENT_DIR_TAKEN, "a node is already set up in %s; choose another directory with --dir",
+                  dir->path);
 }
 
 int agent_dir_create(struct agent_dir *dir, const char *path)
@@ -293,11 +297,12 @@ int agent_dir_create(struct agent_dir *dir, const char *path)
     return r;
 }
 
-// Whoever owns net/ runs the network process; anybody but us and the network user is a stranger.
+// Opens net/, whose owner determines the user of the network process. Only the current user and the network
+// user are accepted.
 static int open_net(struct agent_dir *dir)
 {
     struct stat status;
-    // Asking for a user may load libraries of the name service, which then stay for good.
+    // Avoid the user lookup if possible: it may load NSS libraries, which then stay in memory.
     if (fstatat(dir->directory, "net", &status, AT_SYMLINK_NOFOLLOW) != 0 || status.st_uid != geteuid())
         choose_network_user(dir);
     int r = open_checked(dir, "net", MODE_PRIVATE, dir->network_user, &dir->net);
@@ -316,8 +321,10 @@ int agent_dir_open(struct agent_dir *dir, const char *path)
     char runner[PATH_MAX + 8];
     init(dir, path);
     snprintf(runner, sizeof runner, "%s/runner", path);
-    if (lstat(runner, &status) != 0 && errno == ENOENT) // before modes: init and join set those themselves
-        return refuse(dir, AGENT_DIR_ABSENT, "no agent at %s: type katydid init or katydid join first", path);
+    // Checked before the modes, which init and join set themselves
+    if (lstat(runner, &status) != 0 && errno == ENOENT)
+        return refuse(dir, AGENT_DIR_ABSENT,
+                      "no node is set up in %s; run katydid init or katydid join first", path);
     int r = open_checked(dir, "", MODE_DIR, geteuid(), &dir->directory);
     if (r == 0)
         r = open_checked(dir, "runner", MODE_PRIVATE, geteuid(), &dir->runner);
@@ -328,8 +335,9 @@ int agent_dir_open(struct agent_dir *dir, const char *path)
     return r;
 }
 
-// A network process may have put links there: none is followed, and a file with a second name is left.
-static bool give_file(const struct agent_dir *dir, const char *name)
+// Changes a file's owner to the network user. Skips symlinks and hard links, which a compromised network
+// process could have planted.
+static bool chown_file(const struct agent_dir *dir, const char *name)
 {
     struct stat status;
     if (fstatat(dir->net, name, &status, AT_SYMLINK_NOFOLLOW) != 0)
@@ -338,7 +346,7 @@ static bool give_file(const struct agent_dir *dir, const char *name)
            fchownat(dir->net, name, dir->network_user, dir->network_group, AT_SYMLINK_NOFOLLOW) == 0;
 }
 
-int agent_dir_give_net(struct agent_dir *dir)
+int agent_dir_chown_net(struct agent_dir *dir)
 {
     if (agent_dir_has_own_network_user(dir))
         return 0;
@@ -347,7 +355,7 @@ int agent_dir_give_net(struct agent_dir *dir)
     DIR *folder = descriptor < 0 ? NULL : fdopendir(descriptor);
     bool is_given = folder != NULL;
     for (const struct dirent *entry; is_given && (entry = readdir(folder));)
-        is_given = give_file(dir, entry->d_name);
+        is_given = chown_file(dir, entry->d_name);
     is_given = is_given && fchown(dir->net, dir->network_user, dir->network_group) == 0;
     int outcome = is_given ? 0 : refuse_errno(dir, "net");
     if (folder)
@@ -355,7 +363,7 @@ int agent_dir_give_net(struct agent_dir *dir)
     return outcome;
 }
 
-// Through /proc, because the name of a socket may be 107 bytes long and DIR may be deeper than that.
+// Binds through /proc/self/fd, because a socket path is limited to 107 bytes and DIR may be longer.
 static int bind_below(int fd, int directory, const char *name)
 {
     struct sockaddr_un address = {.sun_family = AF_UNIX};

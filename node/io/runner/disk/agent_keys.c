@@ -8,7 +8,8 @@
 #include "node/io/runner/disk/checked_file.h"
 
 static const char TAG[] = "katydid-keys-1\n";
-_Static_assert(sizeof(struct agent_keys) == HASH_SIZE + 32 + 32, "the file holds its fields as they lie");
+_Static_assert(sizeof(struct agent_keys) == HASH_SIZE + 32 + 32,
+               "the key file stores this struct without padding");
 
 void agent_keys_generate(struct agent_keys *ret_keys)
 {

@@ -1,7 +1,7 @@
-// agent_keys.h - a node's private keys: DIR/net/keys, the network process's alone.
+// agent_keys.h - the node's private keys in DIR/net/keys, used only by the network process.
 //
-// Made by `init` or `join`; the runner never reads them. The signing key (Ed25519) makes the node's
-// id; the datagram key (X25519) is bound to it by a signed record (kind 12).
+// `init` or `join` creates them; the runner never reads them. The node id derives from the signing key
+// (Ed25519). A signed record (kind 12) binds the datagram key (X25519) to the signing key.
 #ifndef NODE_IO_RUNNER_DISK_AGENT_KEYS_H
 #define NODE_IO_RUNNER_DISK_AGENT_KEYS_H
 
@@ -15,17 +15,19 @@ struct agent_keys {
     uint8_t datagram_secret[32]; // X25519
 };
 
-// Draws fresh keys.
+// Generates new random keys.
 void agent_keys_generate(struct agent_keys *ret_keys);
 void agent_keys_wipe(struct agent_keys *keys);
 
 struct public_key agent_keys_node_key(const struct agent_keys *keys);
 struct public_key agent_keys_datagram_key(const struct agent_keys *keys);
-// A signer for the node's own records. Holds the secret: wipe it with sodium_memzero after use.
+// Returns a signer for the node's own records. It contains the secret key, so wipe it with sodium_memzero
+// after use.
 struct envelope_signer agent_keys_signer(const struct agent_keys *keys);
 
-// `net_directory` is DIR/net; the file is 0600 and owned by (user, group), which is who runs the
-// network process (agent_dir.h); (uid_t)-1: us. 0 or -errno: -ENOENT no keys, -EBADMSG damaged.
+// Save and load the key file in `net_directory` (DIR/net). The file has mode 0600 and belongs to `user` and
+// `group`; (uid_t)-1 means the current user. Both return 0 or -errno: -ENOENT if the file is missing,
+// -EBADMSG if it is corrupt.
 int agent_keys_save(int net_directory, uid_t user, gid_t group, const struct agent_keys *keys) WARN_UNUSED;
 int agent_keys_load(int net_directory, struct agent_keys *ret_keys) WARN_UNUSED;
 

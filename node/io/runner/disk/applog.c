@@ -20,7 +20,7 @@ enum {
 };
 static const char MAGIC[MAGIC_SIZE] = "katydid-log-1\n";
 
-static void check_of(struct bytes payload, uint8_t out[CHECK_SIZE])
+static void compute_checksum(struct bytes payload, uint8_t out[CHECK_SIZE])
 {
     uint8_t full[crypto_generichash_BYTES_MIN];
     uint8_t length[4];
@@ -49,7 +49,7 @@ static int write_at(int fd, const void *data, size_t size, uint64_t offset)
     return 0;
 }
 
-static int read_whole(int fd, struct buffer *out)
+static int read_all(int fd, struct buffer *out)
 {
     struct stat status;
     if (fstat(fd, &status) != 0)
@@ -67,7 +67,7 @@ static int read_whole(int fd, struct buffer *out)
     return 0;
 }
 
-// The entry at `offset`, when there is a whole one whose check holds.
+// Returns true and the payload if a complete entry with a valid checksum starts at `offset`.
 static bool entry_at(struct bytes file, size_t offset, struct bytes *ret_payload)
 {
     uint8_t check[CHECK_SIZE], expected[CHECK_SIZE];
@@ -77,7 +77,7 @@ static bool entry_at(struct bytes file, size_t offset, struct bytes *ret_payload
     if (size == 0 || size > APPLOG_ENTRY_SIZE_MAX || reader.failed || size > reader.rest.size)
         return false;
     struct bytes payload = reader_bytes(&reader, size);
-    check_of(payload, expected);
+    compute_checksum(payload, expected);
     if (memcmp(check, expected, sizeof check) != 0)
         return false;
     *ret_payload = payload;
@@ -94,7 +94,7 @@ static size_t end_of_data(struct bytes file)
 
 static void read_entries(struct applog *log, struct bytes file, applog_entry *entry, void *context)
 {
-    size_t offset = MAGIC_SIZE, end = end_of_data(file); // only zeroes follow, in which none begins
+    size_t offset = MAGIC_SIZE, end = end_of_data(file); // no entry can start in the trailing zeroes
     for (size_t at = offset; at < end;) {
         struct bytes payload;
         if (!entry_at(file, at, &payload)) {
@@ -124,7 +124,7 @@ static int start_file(struct applog *log)
 static int load(struct applog *log, applog_entry *entry, void *context)
 {
     CLEANUP(buffer_deinit) struct buffer file = {0};
-    int r = read_whole(log->fd, &file);
+    int r = read_all(log->fd, &file);
     if (r == 0 && file.size >= MAGIC_SIZE && memcmp(file.data, MAGIC, MAGIC_SIZE) != 0)
         r = -EBADMSG;
     if (r == 0 && file.size < MAGIC_SIZE) {
@@ -165,7 +165,7 @@ void applog_close(struct applog *log)
     log->failed = true;
 }
 
-// Best effort: an append into a hole works too as long as the disk has room.
+// Preallocates disk space. Failure is ignored, because appends still work while the disk has space.
 static void reserve(struct applog *log, uint64_t wanted)
 {
     if (wanted <= log->reserved_bytes)
@@ -175,13 +175,15 @@ static void reserve(struct applog *log, uint64_t wanted)
         log->reserved_bytes = size;
 }
 
-// The ballast beside the log is there to be given up: what stops a job must be written on a full disk too.
-static bool make_room(const struct applog *log)
+// Deletes the reserve file, so that entries which stop a job can be written on a full disk. Returns false if
+// there is none.
+static bool free_reserve(const struct applog *log)
 {
-    if (!ballast_is_there(log->directory))
+    if (!ballast_exists(log->directory))
         return false;
     ballast_remove(log->directory);
-    notice_say(EFFECT_WARNING, "the disk is full; the runner gave up its ballast to write %s", log->name);
+    notice_log(EFFECT_WARNING, "the disk is full; the runner deleted its reserve file to write %s",
+               log->name);
     return true;
 }
 
@@ -193,22 +195,23 @@ static int write_out(struct applog *log)
         return -EFBIG;
     reserve(log, end);
     int r = write_at(log->fd, entries->data, entries->size, log->size_bytes);
-    if (r == -ENOSPC && make_room(log))
+    if (r == -ENOSPC && free_reserve(log))
         r = write_at(log->fd, entries->data, entries->size, log->size_bytes);
     if (r == 0) {
         buffer_clear(&log->unwritten);
         log->size_bytes = end;
         log->reserved_bytes = MAX_OF(log->reserved_bytes, end);
     }
-    log->failed = r != 0 && r != -ENOSPC && r != -EDQUOT; // there may be room again, but not another disk
+    // Lack of space is temporary; other errors are permanent
+    log->failed = r != 0 && r != -ENOSPC && r != -EDQUOT;
     return r;
 }
 
-void applog_append_late(struct applog *log, struct bytes payload)
+void applog_append_buffered(struct applog *log, struct bytes payload)
 {
     uint8_t check[CHECK_SIZE];
     assert(payload.size > 0 && payload.size <= APPLOG_ENTRY_SIZE_MAX);
-    check_of(payload, check);
+    compute_checksum(payload, check);
     buffer_add_u32(&log->unwritten, (uint32_t)payload.size);
     buffer_add(&log->unwritten, check, sizeof check);
     buffer_add(&log->unwritten, payload.data, payload.size);
@@ -220,7 +223,7 @@ int applog_append(struct applog *log, struct bytes payload)
     if (log->failed)
         return -EIO;
     size_t late_size = log->unwritten.size;
-    applog_append_late(log, payload);
+    applog_append_buffered(log, payload);
     int r = write_out(log);
     if (r != 0)
         log->unwritten.size = late_size;
@@ -234,7 +237,7 @@ int applog_sync(struct applog *log)
     if (!log->unsynced)
         return 0;
     int r = log->unwritten.size ? write_out(log) : 0;
-    if (fdatasync(log->fd) != 0) { // what could be written is to last, whatever became of the rest
+    if (fdatasync(log->fd) != 0) { // sync the earlier entries even if the last write failed
         log->failed = true;
         return -errno;
     }
@@ -258,7 +261,7 @@ int applog_replace(struct applog *log, applog_write *write, void *context)
         r = write_out(&fresh);
     r = file_update_finish(&update, r);
     if (update.is_in_place) {
-        fresh.fd = log->fd; // to be closed below
+        fresh.fd = log->fd; // applog_close below closes the old file
         log->fd = update.fd;
         log->size_bytes = fresh.size_bytes;
         log->reserved_bytes = fresh.reserved_bytes;

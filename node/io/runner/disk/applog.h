@@ -1,17 +1,17 @@
-// applog.h - an append-only file of checked entries: what the runner must still know after a power cut.
+// applog.h - append-only log with checksums, for runner state that must survive a power failure.
 //
-// File: 16 bytes "katydid-log-1\n\0\0", then entries {length u32, check 8, payload}; zeroes may follow.
-// Room is reserved behind its end, so that a full disk does not stop the next append. The check is the start
-// of a BLAKE2b over length and payload. An append is one write; applog_sync makes it durable.
+// Format: 16 bytes "katydid-log-1\n\0\0", then entries {length u32, checksum 8 bytes, payload}, optionally
+// followed by zeroes. The checksum is a truncated BLAKE2b of length and payload. Space is preallocated past
+// the end, so that a full disk does not fail the next append. An append is one write; applog_sync makes it
+// durable.
 //
-// Opening reads every entry. What a power cut tore off the end is cut away. Damage in the middle
-// (flash that forgets) costs the damaged entries, not those after them: the reader searches for the
-// next entry whose check holds. Both are counted, for the caller to say.
+// Opening reads every entry and truncates a torn write at the end. Corruption in the middle loses only the
+// affected entries, because the reader scans for the next valid checksum. Both are counted for the caller to
+// report.
 //
-// A full disk is answered once by giving up the ballast in the same folder (node/io/store/ballast.h).
-// Errors are -errno. After a failed sync the kernel may have dropped our pages, so the file is not
-// trusted again: each later call returns -EIO until the process starts anew. The same holds after a failed
-// write, unless it was room that lacked.
+// On a full disk, the reserve file in the same directory is deleted (node/io/store/ballast.h). Errors are
+// returned as -errno. After a failed sync the kernel may have dropped dirty pages, so all later calls return
+// -EIO until the process restarts. The same applies after a write error other than lack of space.
 #ifndef NODE_IO_RUNNER_DISK_APPLOG_H
 #define NODE_IO_RUNNER_DISK_APPLOG_H
 
@@ -27,11 +27,11 @@ struct applog {
     int directory; // borrowed
     char name[APPLOG_NAME_ROOM];
     int fd;
-    uint64_t size_bytes;     // end of the last entry
-    uint64_t reserved_bytes; // of the disk, from the start of the file
-    uint64_t torn_bytes;     // cut off the end when it was opened
-    uint64_t damaged_bytes;  // skipped in the middle when it was opened
-    struct buffer unwritten; // owned; entries that go out with the next
+    uint64_t size_bytes;     // offset of the end of the last entry
+    uint64_t reserved_bytes; // disk space allocated, from the start of the file
+    uint64_t torn_bytes;     // bytes truncated from the end on open
+    uint64_t damaged_bytes;  // corrupt bytes skipped on open
+    struct buffer unwritten; // owned; buffered entries, written by the next append or sync
     bool unsynced;
     bool failed;
 };
@@ -39,21 +39,21 @@ struct applog {
 // Called once per entry, in order.
 typedef void applog_entry(void *context, struct bytes payload);
 
-// Opens or creates `name` in `directory` and hands every entry to `entry`, unless that is NULL. On failure
-// nothing is open.
+// Opens or creates `name` in `directory` and calls `entry` (if not NULL) for each entry. Leaves nothing open
+// on failure.
 int applog_open(struct applog *log, int directory, const char *name, applog_entry *entry,
                 void *context) WARN_UNUSED;
 void applog_close(struct applog *log); // safe after a failed open
 
-// Writes one entry of 1..APPLOG_ENTRY_SIZE_MAX bytes. When it fails the file is as before.
+// Writes one entry of 1..APPLOG_ENTRY_SIZE_MAX bytes. On failure the log is unchanged.
 int applog_append(struct applog *log, struct bytes payload) WARN_UNUSED;
-// The same, but in memory until the next append or sync: for what may be lost with the process.
-void applog_append_late(struct applog *log, struct bytes payload);
-// Returns when every entry is on the disk; costs nothing when all are.
+// Buffers an entry in memory until the next append or sync. Use it for entries that may be lost in a crash.
+void applog_append_buffered(struct applog *log, struct bytes payload);
+// Makes all entries durable. Does no I/O if they already are.
 int applog_sync(struct applog *log) WARN_UNUSED;
 
-// Replaces the whole file by what `write` appends to `fresh`, late: a new file, synced, renamed over the
-// old one, the directory synced. When it fails the old file stays and stays open.
+// applog_replace atomically replaces the log with the entries that this callback adds to `fresh` by
+// applog_append_buffered. On failure the old file remains and stays open.
 typedef void applog_write(void *context, struct applog *fresh);
 int applog_replace(struct applog *log, applog_write *write, void *context) WARN_UNUSED;
 

@@ -30,7 +30,7 @@ int checked_file_write(const struct checked_file *file, struct bytes payload)
     encode(file, payload, &content);
     struct file_update update = {.directory = file->directory, .path = file->name, .is_sole_writer = true};
     int r = file_update_write(&update, buffer_view(&content), 0600, file->user, file->group);
-    sodium_memzero(content.data, content.size); // it may have been a key
+    sodium_memzero(content.data, content.size); // the payload may be a secret key
     return r;
 }
 
@@ -42,11 +42,11 @@ static int check_content(const struct checked_file *file, struct bytes content, 
     struct bytes payload =
         bytes_of(content.data + CHECKED_FILE_TAG_SIZE, content.size - CHECKED_FILE_TAG_SIZE - CHECK_SIZE);
     encode(file, payload, &expected);
-    bool is_whole = bytes_equal(buffer_view(&expected), content);
-    if (is_whole)
+    bool is_valid = bytes_equal(buffer_view(&expected), content);
+    if (is_valid)
         buffer_add(ret_payload, payload.data, payload.size);
     sodium_memzero(expected.data, expected.size);
-    return is_whole ? 0 : -EBADMSG;
+    return is_valid ? 0 : -EBADMSG;
 }
 
 int checked_file_read(const struct checked_file *file, struct buffer *ret_payload)
@@ -56,7 +56,7 @@ int checked_file_read(const struct checked_file *file, struct buffer *ret_payloa
     int fd = openat(file->directory, file->name, O_RDONLY | O_NONBLOCK | O_NOFOLLOW | O_CLOEXEC);
     if (fd < 0)
         return -errno;
-    if (fstat(fd, &status) != 0 || !S_ISREG(status.st_mode)) { // a pipe would keep us waiting
+    if (fstat(fd, &status) != 0 || !S_ISREG(status.st_mode)) { // reading a FIFO could block
         close(fd);
         return -EBADMSG;
     }

@@ -1,7 +1,7 @@
-// checked_file.h - a small file that is either whole or not there: written beside, synced, renamed.
+// checked_file.h - small checksummed files that are replaced atomically.
 //
-// File: a 16-byte tag that says what it is, the payload, and 16 bytes of BLAKE2b over both.
-// Errors are -errno: -ENOENT no such file, -EBADMSG another kind of file or a damaged one.
+// Format: a 16-byte type tag, the payload, and a 16-byte BLAKE2b of both. Errors are returned as -errno:
+// -ENOENT if the file is missing, -EBADMSG if it is corrupt or has another tag.
 #ifndef NODE_IO_RUNNER_DISK_CHECKED_FILE_H
 #define NODE_IO_RUNNER_DISK_CHECKED_FILE_H
 
@@ -14,7 +14,8 @@ enum {
     CHECKED_FILE_SIZE_MAX = 4096,
 };
 
-// Writes `name` in `directory`, mode 0600, owned by (user, group); (uid_t)-1: ours. Durable on return.
+// Describes the file `name` in `directory`. It is written durably with mode 0600 and owned by `user` and
+// `group`; (uid_t)-1 means the current user.
 struct checked_file {
     int directory;
     const char *name;
@@ -23,7 +24,8 @@ struct checked_file {
     gid_t group;
 };
 int checked_file_write(const struct checked_file *file, struct bytes payload) WARN_UNUSED;
-// Appends the payload to `ret_payload`. The owner is not looked at: the directory's is.
+// Appends the payload to `ret_payload`. Does not check the file's owner; the directory's owner is checked
+// elsewhere.
 int checked_file_read(const struct checked_file *file, struct buffer *ret_payload) WARN_UNUSED;
 
 #endif

@@ -8,7 +8,7 @@
 #include "node/io/socket.h"
 #include "node/io/worker.h"
 
-struct found { // in order, so that a name server that turns its answers round moves nobody
+struct found { // sorted, so that round-robin DNS does not look like a change
     struct address addresses[LIMIT_ADDRESS_COUNT_MAX];
     size_t count;
 };
@@ -21,8 +21,8 @@ static const struct {
 } KINDS[KIND_COUNT] = {[ADVERTISE] = {"--advertise", 0}, [SEED] = {"--seed", SOCKET_PORT_DEFAULT}};
 
 struct places {
-    struct places_wish wish;
-    // The thread's: what was known, why not now.
+    struct places_config wish;
+    // Last resolved addresses and current error of each name. Used only by the resolver thread.
     struct socket_lookup last[KIND_COUNT][LIMIT_ADDRESS_COUNT_MAX];
     struct worker worker; // its mutex guards the members below
     struct found found[KIND_COUNT], written[KIND_COUNT];
@@ -30,7 +30,7 @@ struct places {
     char texts[KIND_COUNT * LIMIT_ADDRESS_COUNT_MAX][ADDRESS_TEXT_ROOM];
 };
 
-// --- the thread that asks ----------------------------------------------------
+// --- resolver thread ---
 
 static int compare(const void *left, const void *right)
 {
@@ -45,43 +45,43 @@ static void add_all(struct found *found, const struct socket_lookup *lookup)
         found->addresses[found->count++] = lookup->addresses[i];
 }
 
-// False: some name is not known.
+// Resolves all names of one kind. Returns false if any lookup fails.
 static bool look_up(struct places *places, size_t kind, struct found *ret)
 {
     const char *const *texts = kind == SEED ? places->wish.seeds : places->wish.advertise;
     size_t count = kind == SEED ? places->wish.seed_count : places->wish.advertise_count;
-    bool is_whole = true;
+    bool all_resolved = true;
     *ret = (struct found){0};
     for (size_t i = 0; i < count; i++) {
         struct socket_lookup lookup;
         struct socket_lookup *last = &places->last[kind][i];
         bool is_known = socket_look_up(texts[i], KINDS[kind].port, &lookup);
         if (!is_known && !last->why)
-            notice_say(EFFECT_WARNING, "%s %s: %s; asked again every few seconds", KINDS[kind].option,
-                       texts[i], lookup.why);
+            notice_log(EFFECT_WARNING, "%s %s: %s; retrying every few seconds", KINDS[kind].option, texts[i],
+                       lookup.why);
         if (is_known)
             *last = lookup;
         last->why = lookup.why;
-        is_whole &= is_known;
+        all_resolved &= is_known;
         add_all(ret, last);
     }
     qsort(ret->addresses, ret->count, sizeof ret->addresses[0], compare);
-    return is_whole;
+    return all_resolved;
 }
 
-// Returns when to ask again.
+// Resolves all names and publishes the result. Returns the time of the next refresh.
 static uint64_t look_up_all(struct places *places)
 {
     struct found found[KIND_COUNT];
-    bool is_whole = true;
+    bool all_resolved = true;
     for (size_t kind = 0; kind < KIND_COUNT; kind++)
-        is_whole &= look_up(places, kind, &found[kind]);
+        all_resolved &= look_up(places, kind, &found[kind]);
     pthread_mutex_lock(&places->worker.mutex);
     memcpy(places->found, found, sizeof found);
     places->is_first_over = true;
     pthread_cond_broadcast(&places->worker.change);
     pthread_mutex_unlock(&places->worker.mutex);
-    return clock_now_ms() + (is_whole ? PLACES_AGE_MS : PLACES_RETRY_MS);
+    return clock_now_ms() + (all_resolved ? PLACES_REFRESH_MS : PLACES_RETRY_MS);
 }
 
 static void *serve(void *argument)
@@ -101,9 +101,9 @@ static void *serve(void *argument)
     return NULL;
 }
 
-// --- the runner --------------------------------------------------------------
+// --- runner thread ---
 
-static bool has_names(const struct places_wish *wish)
+static bool has_names(const struct places_config *wish)
 {
     struct address address;
     bool has_name = false;
@@ -114,7 +114,7 @@ static bool has_names(const struct places_wish *wish)
     return has_name;
 }
 
-struct places *places_open(const struct places_wish *wish)
+struct places *places_open(const struct places_config *wish)
 {
     struct places *places = base_alloc(1, sizeof *places);
     places->wish = *wish;
@@ -126,7 +126,7 @@ struct places *places_open(const struct places_wish *wish)
 
 size_t places_write(struct places *places, const char **words)
 {
-    uint64_t until_ms = clock_now_ms() + PLACES_PATIENCE_MS;
+    uint64_t until_ms = clock_now_ms() + PLACES_WAIT_MS;
     size_t count = 0;
     pthread_mutex_lock(&places->worker.mutex);
     while (!places->is_first_over && worker_wait(&places->worker, until_ms))
@@ -151,7 +151,7 @@ static bool is_equal(const struct found *a, const struct found *b)
     return is_equal;
 }
 
-bool places_have_moved(struct places *places)
+bool places_have_changed(struct places *places)
 {
     bool has_moved = false;
     pthread_mutex_lock(&places->worker.mutex);

@@ -1,34 +1,34 @@
-// places.h - where people said that this node and others are (`agent --advertise`, `--seed`), by name.
+// places.h - DNS resolution of the host names given to `agent --advertise` and `--seed`.
 //
-// The network process knows numbers only: locked in, it cannot ask the resolver. So a thread looks the names
-// up here, at the start and each PLACES_AGE_MS, for a router at home gets a new address each night. When
-// anything has moved, the network process is started again and told the new numbers. What no name server
-// knows at the moment keeps the addresses it had.
+// The sandboxed network process cannot use the resolver and accepts only numeric addresses. A runner thread
+// resolves the names at startup and every PLACES_REFRESH_MS, to follow dynamic DNS. When an address changes,
+// the network process is restarted with the new addresses. A name that fails to resolve keeps its previous
+// addresses.
 #ifndef NODE_IO_RUNNER_DISK_PLACES_H
 #define NODE_IO_RUNNER_DISK_PLACES_H
 
 #include "proto/member.h"
 
 enum {
-    PLACES_AGE_MS = 30 * 1000,
-    PLACES_RETRY_MS = 5000,    // while a name is not known
-    PLACES_PATIENCE_MS = 1000, // the first start waits for the names so long
+    PLACES_REFRESH_MS = 30 * 1000,
+    PLACES_RETRY_MS = 5000, // retry interval while a name fails to resolve
+    PLACES_WAIT_MS = 1000,  // how long the first start waits for resolution
     PLACES_TEXT_COUNT = 4 * LIMIT_ADDRESS_COUNT_MAX,
 };
 
-struct places_wish { // as typed
+struct places_config { // host names or addresses as given on the command line
     const char *advertise[LIMIT_ADDRESS_COUNT_MAX];
     const char *seeds[LIMIT_ADDRESS_COUNT_MAX];
     size_t advertise_count, seed_count;
 };
 
-struct places; // lives as long as its thread
+struct places; // freed when it is closed and its thread has exited
 
-struct places *places_open(const struct places_wish *wish); // whose texts stay
-// Adds an option and a numeric address for each place to `words`, which has PLACES_TEXT_COUNT free. They are
-// good until the next call. Returns how many words those are.
+struct places *places_open(const struct places_config *wish); // borrows the strings in `wish`
+// Appends an option and a numeric address to `words` for each resolved address, and returns the number of
+// words added. `words` needs PLACES_TEXT_COUNT free entries. The strings are valid until the next call.
 size_t places_write(struct places *places, const char **words);
-bool places_have_moved(struct places *places); // since they were written
+bool places_have_changed(struct places *places); // true if an address changed since places_write
 void places_close(struct places *places);
 
 #endif

@@ -12,20 +12,20 @@
 #include "node/io/worker.h"
 #include "proto/reason.h"
 
-// Shared with the thread that asks; whoever lets go of it last frees it.
-struct account_question {
+// A lookup, shared between the cache and the lookup thread. The last one to release it frees it.
+struct account_query {
     struct worker worker; // its mutex guards the members below
     bool is_answered;
     bool is_known;
     struct account account;
 };
 
-const char *account_start(const struct account *account)
+const char *account_work_dir(const struct account *account)
 {
     return strcmp(account->home, "/nonexistent") == 0 ? "/" : account->home;
 }
 
-// --- the thread that asks ----------------------------------------------------
+// --- the lookup thread ---
 
 static bool read_groups(struct account *account)
 {
@@ -74,8 +74,8 @@ static bool read_account(struct account *account)
     return read_groups(account);
 }
 
-// The mutex must be locked.
-static void release(struct account_question *question)
+// Drops one reference to the lookup and frees it if that was the last. The mutex must be locked.
+static void release(struct account_query *question)
 {
     if (!worker_release(&question->worker))
         return;
@@ -83,8 +83,8 @@ static void release(struct account_question *question)
     free(question);
 }
 
-// Returns with the mutex locked.
-static void look_up(struct account_question *question)
+// Performs the lookup and stores its result. Returns with the mutex locked.
+static void look_up(struct account_query *question)
 {
     struct account account = question->account;
     bool is_known = read_account(&account);
@@ -95,7 +95,7 @@ static void look_up(struct account_question *question)
     pthread_cond_signal(&question->worker.change);
 }
 
-static void *serve(void *question)
+static void *lookup_thread(void *question)
 {
     look_up(question);
     release(question);
@@ -104,23 +104,23 @@ static void *serve(void *question)
 
 // --- the cache ---------------------------------------------------------------
 
-static struct account_question *ask(const char *name)
+static struct account_query *start_lookup(const char *name)
 {
-    struct account_question *question = base_alloc(1, sizeof *question);
+    struct account_query *question = base_alloc(1, sizeof *question);
     snprintf(question->account.name, sizeof question->account.name, "%s", name);
     worker_init(&question->worker);
-    if (worker_start(&question->worker, serve, question, 0) != 0) {
+    if (worker_start(&question->worker, lookup_thread, question, 0) != 0) {
         look_up(question); // no thread is available: blocking is better than failing the run
         pthread_mutex_unlock(&question->worker.mutex);
     }
     return question;
 }
 
-// Takes over what was answered, if anything was by then.
-static void take_answer(struct account_slot *slot, unsigned patience_ms)
+// Waits up to `timeout_ms` for the slot's lookup, and moves the result into the slot if it has finished.
+static void collect_result(struct account_slot *slot, unsigned timeout_ms)
 {
-    struct account_question *question = slot->question;
-    uint64_t until_ms = clock_now_ms() + patience_ms;
+    struct account_query *question = slot->query;
+    uint64_t until_ms = clock_now_ms() + timeout_ms;
     pthread_mutex_lock(&question->worker.mutex);
     while (!question->is_answered && worker_wait(&question->worker, until_ms))
         continue;
@@ -132,15 +132,15 @@ static void take_answer(struct account_slot *slot, unsigned patience_ms)
     slot->account = question->account;
     slot->is_known = question->is_known;
     question->account.groups = NULL;
-    slot->question = NULL;
+    slot->query = NULL;
     release(question);
 }
 
-static void empty(struct account_slot *slot)
+static void clear_slot(struct account_slot *slot)
 {
-    if (slot->question) {
-        pthread_mutex_lock(&slot->question->worker.mutex);
-        release(slot->question);
+    if (slot->query) {
+        pthread_mutex_lock(&slot->query->worker.mutex);
+        release(slot->query);
     }
     free(slot->account.groups);
     *slot = (struct account_slot){0};
@@ -149,7 +149,7 @@ static void empty(struct account_slot *slot)
 void account_cache_deinit(struct account_cache *cache)
 {
     for (size_t i = 0; i < ACCOUNT_CACHE_COUNT; i++)
-        empty(&cache->slots[i]);
+        clear_slot(&cache->slots[i]);
 }
 
 static struct account_slot *slot_of(struct account_cache *cache, const char *name)
@@ -157,12 +157,12 @@ static struct account_slot *slot_of(struct account_cache *cache, const char *nam
     struct account_slot *oldest = &cache->slots[0];
     for (size_t i = 0; i < ACCOUNT_CACHE_COUNT; i++) {
         struct account_slot *slot = &cache->slots[i];
-        if (slot->asked_ms && strcmp(slot->account.name, name) == 0)
+        if (slot->queried_ms && strcmp(slot->account.name, name) == 0)
             return slot;
-        if (slot->asked_ms < oldest->asked_ms)
+        if (slot->queried_ms < oldest->queried_ms)
             oldest = slot;
     }
-    empty(oldest);
+    clear_slot(oldest);
     snprintf(oldest->account.name, sizeof oldest->account.name, "%s", name);
     return oldest;
 }
@@ -170,15 +170,15 @@ static struct account_slot *slot_of(struct account_cache *cache, const char *nam
 const struct account *account_find(struct account_cache *cache, const char *name, uint64_t now_ms)
 {
     struct account_slot *slot = slot_of(cache, name);
-    bool is_old = !slot->asked_ms || now_ms - slot->asked_ms >= ACCOUNT_AGE_MS || !slot->is_known;
-    if (slot->question) {
-        take_answer(slot, 0);
+    bool is_old = !slot->queried_ms || now_ms - slot->queried_ms >= ACCOUNT_AGE_MS || !slot->is_known;
+    if (slot->query) {
+        collect_result(slot, 0);
     } else if (is_old) {
-        slot->question = ask(name);
-        slot->asked_ms = now_ms ? now_ms : 1;
-        take_answer(slot, ACCOUNT_PATIENCE_MS);
+        slot->query = start_lookup(name);
+        slot->queried_ms = now_ms ? now_ms : 1;
+        collect_result(slot, ACCOUNT_WAIT_MS);
     }
-    cache->why = slot->question ? REASON_USER_LOOKUP_TIMEOUT : REASON_USER_UNKNOWN;
-    cache->is_late = slot->question && now_ms < slot->asked_ms + ACCOUNT_SILENT_MS;
+    cache->error = slot->query ? REASON_USER_LOOKUP_TIMEOUT : REASON_USER_UNKNOWN;
+    cache->is_pending = slot->query && now_ms < slot->queried_ms + ACCOUNT_TIMEOUT_MS;
     return slot->is_known ? &slot->account : NULL;
 }

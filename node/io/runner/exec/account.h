@@ -1,15 +1,14 @@
-// account.h - a user a job runs as: ids, supplementary groups and home, looked up before the fork.
+// account.h - cached lookup of the account that a job runs as: ids, supplementary groups and home directory.
 //
-// Name services may read files, ask the network and allocate, so none of that happens in the child. A
-// directory server that is gone may keep them for minutes, so a thread of its own asks, and whoever needs the
-// answer waits ACCOUNT_PATIENCE_MS at most: jobs of other users start on time. Until it comes the last answer
-// counts, however old it is. Where there is none, a start may wait for it, up to ACCOUNT_SILENT_MS.
+// Name services (NSS) may read files, use the network and allocate memory, so the lookup happens before the
+// fork. An unreachable directory server can block for minutes, so each lookup runs on its own thread and the
+// caller waits at most ACCOUNT_WAIT_MS; other users' jobs still start on time. Meanwhile the previous
+// result is used, however old. If there is none, a start may wait up to ACCOUNT_TIMEOUT_MS.
 //
-// In a container the agent's own user may have no name. It is then known by its number, or as root; no other
-// number names anybody, so that a policy has one name to look for.
+// In a container the agent's own user may have no passwd entry. It is then named by its uid, or as root. No
+// other uid is accepted as a name, so that a policy has only one name to match.
 //
-// Answers are remembered for ACCOUNT_AGE_MS, which keeps 1,000 starts a second from reading
-// /etc/passwd 1,000 times.
+// Results are cached for ACCOUNT_AGE_MS, so that 1,000 starts a second do not read /etc/passwd 1,000 times.
 #ifndef NODE_IO_RUNNER_EXEC_ACCOUNT_H
 #define NODE_IO_RUNNER_EXEC_ACCOUNT_H
 
@@ -23,8 +22,8 @@ enum {
     ACCOUNT_HOME_ROOM = 512,
     ACCOUNT_CACHE_COUNT = 32,
     ACCOUNT_AGE_MS = 10000,
-    ACCOUNT_PATIENCE_MS = 250,
-    ACCOUNT_SILENT_MS = 10000,
+    ACCOUNT_WAIT_MS = 250,
+    ACCOUNT_TIMEOUT_MS = 10000,
 };
 
 struct account {
@@ -36,25 +35,25 @@ struct account {
     char home[ACCOUNT_HOME_ROOM]; // "/" when the user has none
 };
 
-struct account_question;
+struct account_query;
 
 struct account_cache {
     struct account_slot {
-        struct account account;            // its name only, until somebody is known by it
-        struct account_question *question; // on its way: nobody waits for it twice
+        struct account account;      // only the name is set until a lookup succeeds
+        struct account_query *query; // lookup in progress, or NULL
         bool is_known;
-        uint64_t asked_ms; // 0: empty
+        uint64_t queried_ms; // start of the last lookup, or 0 if the slot is empty
     } slots[ACCOUNT_CACHE_COUNT];
-    enum reason_code why; // account_find had none: a sentence part that the name ends
-    bool is_late;         // the same: but the answer is still to be expected
+    enum reason_code error; // why account_find returned NULL; the reason takes the user name
+    bool is_pending;        // account_find returned NULL, but the lookup may still succeed
 };
 
-// Where its commands start: its home, even one that is missing, for a command that was written for one folder
-// must not run in another. But / for who is meant to have none, which /nonexistent says by convention.
-const char *account_start(const struct account *account);
+// Returns the default working directory: the user's home, even if it is missing, because a command must not
+// run in an unintended directory. Returns "/" if the home is /nonexistent.
+const char *account_work_dir(const struct account *account);
 
-void account_cache_deinit(struct account_cache *cache); // safe on a zeroed one
-// NULL: see `why`. An answer is valid until the next call.
+void account_cache_deinit(struct account_cache *cache); // safe on a zeroed struct
+// Returns the account, valid until the next call. On failure returns NULL and sets `cache->why`.
 const struct account *account_find(struct account_cache *cache, const char *name, uint64_t now_ms);
 
 #endif

@@ -15,7 +15,7 @@
 
 enum { FILE_SIZE_MAX = 1024 * 1024 };
 
-// The number behind `key` in a file of the process; -1: there is none.
+// Returns the number that follows `key` in /proc/PID/FILE, or -1 if there is none.
 static long long read_number(pid_t pid, const char *file, const char *key)
 {
     char path[64], *end = NULL;
@@ -36,7 +36,8 @@ bool background_is_kept(pid_t pid, bool names_run)
            (!names_run && read_number(pid, "status", "\nNoNewPrivs:") == 0);
 }
 
-// Whoever waits for the end of a pipe, or for the lock of the directory, must not wait for us.
+// Closes all descriptors except the two pipes, so that this process holds no other pipe or the directory lock
+// open.
 static void keep_only(int output, int errors)
 {
     dup2(output, STDIN_FILENO);
@@ -86,6 +87,6 @@ void background_drain(int output, int errors)
     if (pid == 0)
         drain(output, errors);
     limit.rlim_cur = BACKGROUND_MARK;
-    if (pid > 0) // from here, so that no sweep finds it without
+    if (pid > 0) // the parent sets the marker, so that no sweep can see the child without it
         (void)prlimit(pid, RLIMIT_LOCKS, &limit, NULL);
 }

@@ -1,9 +1,10 @@
-// background.h - what a job with `background: keep` leaves behind lives on, as under cron.
+// background.h - lets the background processes of a job with `background: keep` outlive the run, as under
+// cron.
 //
-// Daemons change their session, their parent and their environment, but not a limit that nothing looks at:
-// so the command begins with a mark in RLIMIT_LOCKS, which Linux has not enforced since 2.4, and all that
-// descend from it carry that. Nothing is remembered, so it holds beyond the run and beyond this runner. The
-// mark is no privilege, and any process can give it to itself.
+// Daemons change their session, parent and environment, but not an unused resource limit. The command
+// therefore starts with a marker value in RLIMIT_LOCKS, which Linux has not enforced since 2.4, and all its
+// descendants inherit it. This needs no state, so it outlasts the run and the runner. The marker is not a
+// privilege: any process can set it on itself.
 #ifndef NODE_IO_RUNNER_EXEC_BACKGROUND_H
 #define NODE_IO_RUNNER_EXEC_BACKGROUND_H
 
@@ -13,12 +14,12 @@
 
 #define BACKGROUND_MARK 1801548921 // "katy"
 
-// Does it carry the mark? A session of PAM, as sudo and su open one, sets all limits anew; so one that names
-// no run counts too if it may gain privileges, which nothing of an ordinary job ever may.
+// Returns true if the process carries the marker. PAM sessions (sudo, su) reset all limits, so a process
+// without KATYDID_RUN also counts if it may gain privileges, which no process of an ordinary job may.
 bool background_is_kept(pid_t pid, bool names_run);
 
-// Who writes to a pipe that nobody reads any more is killed. So where these still have a writer, a small
-// process reads and drops what comes until they have none. The descriptors stay the caller's; -1: none.
+// If either pipe still has a writer, forks a small process that discards their output, so that the writer
+// does not die of SIGPIPE. The caller keeps ownership of the descriptors; pass -1 for none.
 void background_drain(int output, int errors);
 
 #endif

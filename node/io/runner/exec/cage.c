@@ -10,80 +10,81 @@
 
 enum {
     CPU_PERIOD_US = 100000,
-    ROUND_COUNT_MAX = 8, // of looking for processes that were born while the others were being stopped
+    ROUND_COUNT_MAX = 8, // maximum scans for processes forked while others were being stopped
     SIZE_TEXT_ROOM = 32,
 };
 
-void cage_open_house(struct cage_house *house, int directory)
+void cage_open_shared(struct cage_shared *shared, int directory)
 {
-    const struct cgroup_tree *tree = &house->tree;
-    cgroup_open(&house->tree, directory);
-    if (tree->has_stepped_aside)
-        warden_open(&house->warden, tree);
-    notice_say(
+    const struct cgroup_tree *tree = &shared->tree;
+    cgroup_open(&shared->tree, directory);
+    if (tree->is_in_leaf)
+        warden_open(&shared->cleanup, tree);
+    notice_log(
         EFFECT_INFO, "cgroups: %s; runs are frozen by %s; limits: memory by %s, processes by %s, cpu %s",
         tree->kind, tree->own[0] ? "cgroup" : "SIGSTOP", tree->has_memory ? "cgroup" : "rlimit",
         tree->has_pids ? "cgroup" : "rlimit (not for root)", tree->has_cpu ? "by cgroup" : "not enforced");
 }
 
-void cage_close_house(struct cage_house *house)
+void cage_close_shared(struct cage_shared *shared)
 {
-    warden_close(&house->warden);
-    cgroup_close(&house->tree);
+    warden_close(&shared->cleanup);
+    cgroup_close(&shared->tree);
 }
 
 // --- limits ------------------------------------------------------------------
 
-// Of a cage without one: nothing can be written there, and all reads as 0.
-static struct cgroup find_cgroup(const struct cage *cage, const struct cage_house *house)
+// Returns the run's cgroup. If it has none, the path is empty: writes fail and reads return 0.
+static struct cgroup find_cgroup(const struct cage *cage, const struct cage_shared *shared)
 {
-    return cage->cgroup ? cgroup_get(&house->tree, cage->cgroup) : (struct cgroup){""};
+    return cage->cgroup ? cgroup_get(&shared->tree, cage->cgroup) : (struct cgroup){""};
 }
 
-static void add_cgroup(struct cage *cage, struct cage_house *house)
+static void add_cgroup(struct cage *cage, struct cage_shared *shared)
 {
-    if (house->tree.own[0])
-        warden_open(&house->warden, &house->tree);
-    cage->cgroup = cgroup_add(&house->tree);
+    if (shared->tree.own[0])
+        warden_open(&shared->cleanup, &shared->tree);
+    cage->cgroup = cgroup_add(&shared->tree);
 }
 
-static enum cage_means limit_memory(const struct cgroup *cgroup, struct spawn_limits *limits, uint64_t bytes)
+static enum cage_method limit_memory(const struct cgroup *cgroup, struct spawn_limits *limits, uint64_t bytes)
 {
     if (!cgroup_write(cgroup, "memory.max", "%llu", (unsigned long long)bytes)) {
         limits->data_bytes = bytes;
         return CAGE_RLIMIT;
     }
     (void)cgroup_write(cgroup, "memory.swap.max", "0");
-    (void)cgroup_write(cgroup, "memory.oom.group", "1"); // half a job must not go on
+    (void)cgroup_write(cgroup, "memory.oom.group", "1"); // an OOM kill must end all processes of the run
     return CAGE_CGROUP;
 }
 
-static enum cage_means limit_cpu(const struct cgroup *cgroup, uint32_t milli)
+static enum cage_method limit_cpu(const struct cgroup *cgroup, uint32_t milli)
 {
     unsigned long long quota_us = (unsigned long long)milli * CPU_PERIOD_US / 1000;
     return cgroup_write(cgroup, "cpu.max", "%llu %d", quota_us, CPU_PERIOD_US) ? CAGE_CGROUP
                                                                                : CAGE_NOT_ENFORCED;
 }
 
-static enum cage_means limit_processes(const struct cgroup *cgroup, struct spawn_limits *limits,
-                                       uint32_t count, uid_t user)
+static enum cage_method limit_processes(const struct cgroup *cgroup, struct spawn_limits *limits,
+                                        uint32_t count, uid_t user)
 {
     if (cgroup_write(cgroup, "pids.max", "%u", (unsigned)count))
         return CAGE_CGROUP;
     if (user == 0)
         return CAGE_NOT_ENFORCED;
-    limits->task_count = descendants_count_tasks(user) + count; // the kernel counts all of that user
+    limits->task_count = descendants_count_tasks(user) + count; // RLIMIT_NPROC counts all tasks of the user
     return CAGE_RLIMIT;
 }
 
-// Between cgroups the niceness of a process counts for nothing.
-static void weigh(const struct cage *cage, const struct cgroup *cgroup)
+// Sets the cgroup's CPU weight from the job's nice value, because process niceness has no effect between
+// cgroups.
+static void set_cpu_weight(const struct cage *cage, const struct cgroup *cgroup)
 {
     if (cage->nice)
         (void)cgroup_write(cgroup, "cpu.weight.nice", "%u", (unsigned)cage->nice);
 }
 
-void cage_init(struct cage *cage, struct cage_house *house, const struct definition *definition, uid_t user,
+void cage_init(struct cage *cage, struct cage_shared *shared, const struct definition *definition, uid_t user,
                struct spawn_limits *ret_limits)
 {
     *ret_limits =
@@ -97,10 +98,10 @@ void cage_init(struct cage *cage, struct cage_house *house, const struct definit
                           .nice = definition->nice};
     if (!definition->memory_limit_bytes && !definition->cpu_limit_milli && !definition->process_limit)
         return;
-    add_cgroup(cage, house);
-    ret_limits->cgroup = find_cgroup(cage, house);
+    add_cgroup(cage, shared);
+    ret_limits->cgroup = find_cgroup(cage, shared);
     const struct cgroup *cgroup = &ret_limits->cgroup;
-    weigh(cage, cgroup);
+    set_cpu_weight(cage, cgroup);
     if (definition->memory_limit_bytes)
         cage->memory = limit_memory(cgroup, ret_limits, definition->memory_limit_bytes);
     if (definition->cpu_limit_milli)
@@ -111,21 +112,21 @@ void cage_init(struct cage *cage, struct cage_house *house, const struct definit
 
 // --- freezing ----------------------------------------------------------------
 
-static void signal_stopped(struct cage *cage, const struct cage_house *house, int signal)
+static void signal_stopped(struct cage *cage, const struct cage_shared *shared, int signal)
 {
-    // Children first: a parent that goes on finds none of them stopped.
+    // Signal children first, so that a resumed parent never sees a stopped child.
     for (size_t i = cage->stopped.count; i-- > 0;) {
         descendants_signal(&cage->stopped.items[i], signal);
-        warden_tell(&house->warden, &cage->stopped.items[i], false);
+        warden_track(&shared->cleanup, &cage->stopped.items[i], false);
     }
     free(cage->stopped.items);
     cage->stopped = (struct descendants_list){0};
 }
 
-// Who is frozen has no more children, so the search ends when it finds nobody new. Whoever cannot be moved
-// is stopped.
-static void gather(struct cage *cage, struct cage_house *house, const struct descendants_family *family,
-                   const struct cgroup *cgroup)
+// Moves the run's processes into the frozen cgroup, and sends SIGSTOP to those that cannot be moved. Frozen
+// processes cannot fork, so the scan repeats until it finds no new one.
+static void freeze_processes(struct cage *cage, struct cage_shared *shared,
+                             const struct descendants_family *family, const struct cgroup *cgroup)
 {
     struct descendants_list found = {0};
     size_t done = 0;
@@ -134,64 +135,64 @@ static void gather(struct cage *cage, struct cage_house *house, const struct des
             const struct descendants_process *process = &found.items[done];
             if (cgroup_write(cgroup, "cgroup.procs", "%d", (int)process->pid))
                 continue;
-            warden_tell(&house->warden, process, true);
+            warden_track(&shared->cleanup, process, true);
             descendants_signal(process, SIGSTOP);
             *APPEND(cage->stopped.items, cage->stopped.count, cage->stopped.capacity) = *process;
         }
     free(found.items);
 }
 
-static bool set_frozen(const struct cage *cage, const struct cage_house *house, bool is_frozen)
+static bool set_frozen(const struct cage *cage, const struct cage_shared *shared, bool is_frozen)
 {
-    const struct cgroup cgroup = find_cgroup(cage, house);
+    const struct cgroup cgroup = find_cgroup(cage, shared);
     return cgroup_write(&cgroup, "cgroup.freeze", "%d", is_frozen);
 }
 
-void cage_freeze(struct cage *cage, struct cage_house *house, const struct descendants_family *family)
+void cage_freeze(struct cage *cage, struct cage_shared *shared, const struct descendants_family *family)
 {
-    warden_open(&house->warden, &house->tree);
-    bool is_whole = cage->cgroup && !cage->has_outsiders;
+    warden_open(&shared->cleanup, &shared->tree);
+    bool holds_all = cage->cgroup && !cage->has_outsiders;
     if (!cage->cgroup)
-        add_cgroup(cage, house);
-    bool has_freezer = set_frozen(cage, house, true); // not before Linux 5.2
-    if (has_freezer && is_whole)
+        add_cgroup(cage, shared);
+    bool has_freezer = set_frozen(cage, shared, true); // needs Linux 5.2 or later
+    if (has_freezer && holds_all)
         return;
-    const struct cgroup cgroup = has_freezer ? cgroup_get(&house->tree, cage->cgroup) : (struct cgroup){""};
-    weigh(cage, &cgroup);
-    gather(cage, house, family, &cgroup);
+    const struct cgroup cgroup = has_freezer ? cgroup_get(&shared->tree, cage->cgroup) : (struct cgroup){""};
+    set_cpu_weight(cage, &cgroup);
+    freeze_processes(cage, shared, family, &cgroup);
     cage->has_outsiders = cage->stopped.count > 0;
 }
 
-void cage_thaw(struct cage *cage, struct cage_house *house)
+void cage_thaw(struct cage *cage, struct cage_shared *shared)
 {
-    (void)set_frozen(cage, house, false);
-    signal_stopped(cage, house, SIGCONT);
+    (void)set_frozen(cage, shared, false);
+    signal_stopped(cage, shared, SIGCONT);
 }
 
-void cage_kill(struct cage *cage, struct cage_house *house)
+void cage_kill(struct cage *cage, struct cage_shared *shared)
 {
-    signal_stopped(cage, house, SIGKILL);
+    signal_stopped(cage, shared, SIGKILL);
     if (cage->cgroup) {
-        const struct cgroup cgroup = cgroup_get(&house->tree, cage->cgroup);
+        const struct cgroup cgroup = cgroup_get(&shared->tree, cage->cgroup);
         cgroup_kill(&cgroup);
     }
 }
 
-void cage_release(const struct cage *cage, const struct cage_house *house)
+void cage_release(const struct cage *cage, const struct cage_shared *shared)
 {
     if (cage->cgroup)
-        cgroup_release(&house->tree, cage->cgroup);
+        cgroup_release(&shared->tree, cage->cgroup);
 }
 
-void cage_deinit(struct cage *cage, struct cage_house *house)
+void cage_deinit(struct cage *cage, struct cage_shared *shared)
 {
-    signal_stopped(cage, house, SIGKILL);
+    signal_stopped(cage, shared, SIGKILL);
     if (cage->cgroup)
-        cgroup_remove(&house->tree, cage->cgroup);
+        cgroup_remove(&shared->tree, cage->cgroup);
     *cage = (struct cage){0};
 }
 
-// --- what is said of it ------------------------------------------------------
+// --- reporting ---
 
 static void print_size(uint64_t size_bytes, char out[SIZE_TEXT_ROOM])
 {
@@ -208,8 +209,9 @@ static void add_reason(struct frame *ended, const char *reason)
     reason_copy(ended->reason + size, sizeof ended->reason - size, reason);
 }
 
-// A cgroup knows of processes that nobody waited for, but not of the time before it was made.
-static void account(const struct cgroup *cgroup, struct frame *ended)
+// Merges the cgroup's usage counters into the result, keeping the larger values. The cgroup also counts
+// unreaped processes, but misses usage from before it was created.
+static void merge_usage(const struct cgroup *cgroup, struct frame *ended)
 {
     uint64_t user_ms = cgroup_read(cgroup, "cpu.stat", "user_usec ") / 1000;
     uint64_t system_ms = cgroup_read(cgroup, "cpu.stat", "system_usec ") / 1000;
@@ -227,7 +229,7 @@ static void explain_failure(const struct cage *cage, const struct cgroup *cgroup
 {
     char size[SIZE_TEXT_ROOM];
     print_size(cage->memory_limit_bytes, size);
-    // Only `oom` tells its own limit from a machine that ran out.
+    // Only the `oom` counter distinguishes the run's own limit from a system-wide memory shortage.
     if (cage->memory == CAGE_CGROUP && cgroup_read(cgroup, "memory.events", "oom ") &&
         cgroup_read(cgroup, "memory.events", "oom_kill "))
         reason_copy(ended->reason, sizeof ended->reason, reason_make(REASON_MEMORY_LIMIT, size).packed);
@@ -239,12 +241,12 @@ static void explain_failure(const struct cage *cage, const struct cgroup *cgroup
         add_reason(ended, reason_make(REASON_PROCESS_RLIMIT, cage->process_limit).packed);
 }
 
-void cage_report(const struct cage *cage, const struct cage_house *house, struct frame *ended)
+void cage_report(const struct cage *cage, const struct cage_shared *shared, struct frame *ended)
 {
     if (!cage->cgroup && !cage->memory && !cage->cpu && !cage->processes)
         return;
-    const struct cgroup cgroup = find_cgroup(cage, house);
-    account(&cgroup, ended);
+    const struct cgroup cgroup = find_cgroup(cage, shared);
+    merge_usage(&cgroup, ended);
     if (ended->status == LEDGER_FAILED)
         explain_failure(cage, &cgroup, ended);
     if (cage->cpu == CAGE_NOT_ENFORCED)

@@ -1,16 +1,16 @@
-// cage.h - what holds all processes of one run: its limits, its freezing, and what it took.
+// cage.h - resource limits, freezing and resource accounting for all processes of one run.
 //
-// A plain run has nothing here and costs nothing. One with limits begins in a cgroup of its own (cgroup.h);
-// any other is moved into one when it is first frozen. Where none can be had, the processes are looked for
+// A run without limits needs no setup. A run with limits starts in its own cgroup (cgroup.h); any other run
+// is moved into one when it is first frozen. Without cgroups, its processes are found through /proc
 // (descendants.h) and get SIGSTOP.
 //
-//   limit       with its controller                  without
-//   memory      memory.max, no swap; all are killed  RLIMIT_DATA: each process alone is refused more
-//   cpu         cpu.max                              not enforced
-//   processes   pids.max                             RLIMIT_NPROC, beyond what the user has; root: not
-//   enforced
+//     limit       with the cgroup controller           without it
+//     memory      memory.max, no swap; OOM kills all   RLIMIT_DATA, per process
+//     cpu         cpu.max                              not enforced
+//     processes   pids.max                             RLIMIT_NPROC, above the user's count; not for root
 //
-// What is not enforced is said in the reason of each end, what an rlimit held in that of a failure.
+// A limit that was not enforced is noted in the reason of every result; an rlimit is noted only if the run
+// fails.
 #ifndef NODE_IO_RUNNER_EXEC_CAGE_H
 #define NODE_IO_RUNNER_EXEC_CAGE_H
 
@@ -18,38 +18,40 @@
 #include "node/io/runner/exec/warden.h"
 #include "proto/definition.h"
 
-struct cage_house { // what the cages of a runner share; a zeroed one has no cgroups
+struct cage_shared { // state shared by all runs; a zeroed struct uses no cgroups
     struct cgroup_tree tree;
-    struct warden warden;
+    struct warden cleanup;
 };
 
-enum cage_means { CAGE_NO_LIMIT, CAGE_CGROUP, CAGE_RLIMIT, CAGE_NOT_ENFORCED };
+enum cage_method { CAGE_NO_LIMIT, CAGE_CGROUP, CAGE_RLIMIT, CAGE_NOT_ENFORCED };
 
 struct cage {
-    uint64_t cgroup; // its number; 0: none
-    enum cage_means memory, cpu, processes;
+    uint64_t cgroup; // cgroup number, or 0 if none
+    enum cage_method memory, cpu, processes;
     uint64_t memory_limit_bytes;
     uint32_t process_limit, nice;
-    bool has_outsiders;              // some could not be moved into its cgroup
-    struct descendants_list stopped; // by SIGSTOP
+    bool has_outsiders;              // some processes could not be moved into the cgroup
+    struct descendants_list stopped; // processes stopped with SIGSTOP
 };
 
-// `directory` is the agent's, and locked. Says in the log what this machine offers.
-void cage_open_house(struct cage_house *house, int directory);
-void cage_close_house(struct cage_house *house); // kills all that is in a cage
+// Sets up cgroups and logs which mechanisms are available. `directory` is the agent's locked state directory.
+void cage_open_shared(struct cage_shared *shared, int directory);
+void cage_close_shared(struct cage_shared *shared); // kills all processes in run cgroups
 
-// For a run that is about to start as `user`; `ret_limits` is what its command must take on itself.
-void cage_init(struct cage *cage, struct cage_house *house, const struct definition *definition, uid_t user,
+// Prepares the limits of a run that will start as `user`. `ret_limits` receives the limits that the child
+// must apply to itself.
+void cage_init(struct cage *cage, struct cage_shared *shared, const struct definition *definition, uid_t user,
                struct spawn_limits *ret_limits);
-void cage_deinit(struct cage *cage, struct cage_house *house); // kills what is known to be in it
+void cage_deinit(struct cage *cage, struct cage_shared *shared); // kills the run's known processes
 
-// What is in it lives on without its limits.
-void cage_release(const struct cage *cage, const struct cage_house *house);
-void cage_freeze(struct cage *cage, struct cage_house *house, const struct descendants_family *family);
-void cage_thaw(struct cage *cage, struct cage_house *house);
-void cage_kill(struct cage *cage, struct cage_house *house); // what is known to be in it
+// Moves the run's processes out of its cgroup, so that they keep running without limits.
+void cage_release(const struct cage *cage, const struct cage_shared *shared);
+void cage_freeze(struct cage *cage, struct cage_shared *shared, const struct descendants_family *family);
+void cage_thaw(struct cage *cage, struct cage_shared *shared);
+void cage_kill(struct cage *cage, struct cage_shared *shared); // kills the run's known processes
 
-// Completes an ENDED that is judged already: its figures, and what limits had to do with it.
-void cage_report(const struct cage *cage, const struct cage_house *house, struct frame *ended);
+// Adds the cgroup's resource usage and any limit-related reasons to an ENDED frame whose status is already
+// set.
+void cage_report(const struct cage *cage, const struct cage_shared *shared, struct frame *ended);
 
 #endif

@@ -17,8 +17,8 @@
 #include "node/io/file.h"
 #include "proto/text.h"
 
-#define MOUNT "/sys/fs/cgroup"
-#define ASIDE "katydid-agent"
+#define MOUNT      "/sys/fs/cgroup"
+#define AGENT_LEAF "katydid-agent"
 
 enum {
     FILE_SIZE_MAX = 4 * 1024 * 1024,
@@ -31,8 +31,8 @@ static const char *const CONTROLLERS[] = {"memory", "cpu", "pids", "io"};
 
 // --- files -------------------------------------------------------------------
 
-// An empty path, which names nothing, when it gets too long.
-static struct cgroup below(const char *path, const char *name)
+// Returns `path`/`name`, or an empty path if `path` is empty or the result is too long.
+static struct cgroup join_path(const char *path, const char *name)
 {
     struct cgroup cgroup;
     if (!path[0] || snprintf(cgroup.path, sizeof cgroup.path, "%s/%s", path, name) >= (int)sizeof cgroup.path)
@@ -40,11 +40,11 @@ static struct cgroup below(const char *path, const char *name)
     return cgroup;
 }
 
-// The caller's to free; "" when it cannot be read.
+// Returns the contents of a file, or "" if it cannot be read. The caller frees the result.
 static char *load(const char *path, const char *file)
 {
     CLEANUP(buffer_deinit) struct buffer text = {0};
-    (void)file_load(below(path, file).path, FILE_SIZE_MAX, &text);
+    (void)file_load(join_path(path, file).path, FILE_SIZE_MAX, &text);
     buffer_add_u8(&text, 0);
     return base_copy_text((const char *)text.data);
 }
@@ -67,7 +67,7 @@ bool cgroup_write(const struct cgroup *cgroup, const char *file, const char *tex
     va_start(arguments, text);
     vsnprintf(line, sizeof line, text, arguments);
     va_end(arguments);
-    int fd = open(below(cgroup->path, file).path, O_WRONLY | O_CLOEXEC);
+    int fd = open(join_path(cgroup->path, file).path, O_WRONLY | O_CLOEXEC);
     if (fd < 0)
         return false;
     bool is_written = write(fd, line, strlen(line)) > 0;
@@ -90,7 +90,7 @@ void cgroup_kill(const struct cgroup *cgroup)
     if (cgroup_write(cgroup, "cgroup.kill", "1"))
         return;
     (void)cgroup_write(cgroup, "cgroup.freeze",
-                       "1"); // before Linux 5.14: one by one, and none forks meanwhile
+                       "1"); // before Linux 5.14: freeze to prevent forks, then kill each process
     char *text = load(cgroup->path, "cgroup.procs"), *rest;
     for (const char *word = strtok_r(text, "\n", &rest); word; word = strtok_r(NULL, "\n", &rest))
         if (atoi(word) > 1)
@@ -102,7 +102,8 @@ void cgroup_kill(const struct cgroup *cgroup)
 
 static bool remove_below(const char *path, const char *prefix);
 
-// False: somebody is still in it. A command may have made cgroups of its own there.
+// Removes a cgroup and any child cgroups that the command created. Returns false if it still contains
+// processes.
 static bool remove_one(const struct cgroup *cgroup)
 {
     if (rmdir(cgroup->path) == 0 || errno != EBUSY)
@@ -119,7 +120,7 @@ static bool remove_below(const char *path, const char *prefix)
     while (folder && (entry = readdir(folder))) {
         if (entry->d_type != DT_DIR || entry->d_name[0] == '.' || !text_starts_with(entry->d_name, prefix))
             continue;
-        const struct cgroup cgroup = below(path, entry->d_name);
+        const struct cgroup cgroup = join_path(path, entry->d_name);
         is_clear &= remove_one(&cgroup);
     }
     if (folder)
@@ -134,20 +135,21 @@ static void clear(const struct cgroup_tree *tree)
         nanosleep(&pause, NULL);
 }
 
-// Of agents that were killed whole and never came back. The kernel removes none that has a process.
-static void remove_forsaken(const struct cgroup_tree *tree)
+// Removes cgroups left by agents that were killed and never restarted. The kernel refuses to remove any that
+// still has processes.
+static void remove_stale(const struct cgroup_tree *tree)
 {
     DIR *folder = opendir(tree->own);
     const struct dirent *entry;
     int pid;
     while (folder && (entry = readdir(folder)))
         if (sscanf(entry->d_name, "katydid-%*x.%*x-%9d-", &pid) == 1 && kill(pid, 0) != 0 && errno == ESRCH)
-            rmdir(below(tree->own, entry->d_name).path);
+            rmdir(join_path(tree->own, entry->d_name).path);
     if (folder)
         closedir(folder);
 }
 
-// --- what the machine offers -------------------------------------------------
+// --- detecting cgroup support ---
 
 static bool is_mounted(const char *path, unsigned long type)
 {
@@ -155,7 +157,7 @@ static bool is_mounted(const char *path, unsigned long type)
     return statfs(path, &system) == 0 && (unsigned long)system.f_type == type;
 }
 
-// Where v2 is mounted; NULL: nowhere.
+// Returns the mount point of cgroup v2, or NULL if it is not mounted. Sets `tree->kind`.
 static const char *find_mount(struct cgroup_tree *tree)
 {
     tree->kind = "v2";
@@ -170,7 +172,8 @@ static const char *find_mount(struct cgroup_tree *tree)
     return NULL;
 }
 
-// In a container the path may be that of another view: it counts only if we are found there.
+// Finds the agent's own cgroup. In a container the path may belong to another namespace, so it is used only
+// if it lists our pid.
 static void find_own(struct cgroup_tree *tree, const char *mount)
 {
     char *text = load("/proc/self", "cgroup"), *rest, pid[16];
@@ -180,7 +183,7 @@ static void find_own(struct cgroup_tree *tree, const char *mount)
     snprintf(pid, sizeof pid, "%d", (int)getpid());
     if (!line || snprintf(tree->own, sizeof tree->own, "%s%s", mount, line + 3) >= (int)sizeof tree->own ||
         !has_word(tree->own, "cgroup.procs", pid) || access(tree->own, W_OK) != 0 ||
-        access(below(tree->own, "cgroup.procs").path, W_OK) != 0)
+        access(join_path(tree->own, "cgroup.procs").path, W_OK) != 0)
         tree->own[0] = '\0';
     free(text);
 }
@@ -193,30 +196,30 @@ static bool is_alone(const struct cgroup_tree *tree)
     return is;
 }
 
-static bool turn_controllers(const struct cgroup_tree *tree, char sign)
+static bool set_controllers(const struct cgroup_tree *tree, char sign)
 {
-    const struct cgroup own = below(tree->own, ".");
+    const struct cgroup own = join_path(tree->own, ".");
     bool has_any = false;
     for (size_t i = 0; i < COUNT_OF(CONTROLLERS); i++)
         has_any |= cgroup_write(&own, "cgroup.subtree_control", "%c%s", sign, CONTROLLERS[i]);
     return has_any;
 }
 
-static void step_back(struct cgroup_tree *tree)
+static void leave_leaf(struct cgroup_tree *tree)
 {
-    const struct cgroup own = below(tree->own, ".");
+    const struct cgroup own = join_path(tree->own, ".");
     (void)cgroup_write(&own, "cgroup.procs", "0");
-    rmdir(below(tree->own, ASIDE).path);
-    tree->has_stepped_aside = false;
+    rmdir(join_path(tree->own, AGENT_LEAF).path);
+    tree->is_in_leaf = false;
 }
 
-static void step_aside(struct cgroup_tree *tree)
+static void enter_leaf(struct cgroup_tree *tree)
 {
-    const struct cgroup aside = below(tree->own, ASIDE);
-    tree->has_stepped_aside = (mkdir(aside.path, 0755) == 0 || errno == EEXIST) &&
-                              cgroup_write(&aside, "cgroup.procs", "0") && turn_controllers(tree, '+');
-    if (!tree->has_stepped_aside)
-        step_back(tree);
+    const struct cgroup leaf = join_path(tree->own, AGENT_LEAF);
+    tree->is_in_leaf = (mkdir(leaf.path, 0755) == 0 || errno == EEXIST) &&
+                       cgroup_write(&leaf, "cgroup.procs", "0") && set_controllers(tree, '+');
+    if (!tree->is_in_leaf)
+        leave_leaf(tree);
 }
 
 void cgroup_open(struct cgroup_tree *tree, int directory)
@@ -232,10 +235,10 @@ void cgroup_open(struct cgroup_tree *tree, int directory)
     size_t size = (size_t)snprintf(tree->prefix, sizeof tree->prefix, "katydid-%llx.%llx-",
                                    (unsigned long long)status.st_dev, (unsigned long long)status.st_ino);
     clear(tree);
-    remove_forsaken(tree);
+    remove_stale(tree);
     snprintf(tree->prefix + size, sizeof tree->prefix - size, "%d-", (int)getpid());
     if (is_alone(tree))
-        step_aside(tree);
+        enter_leaf(tree);
     tree->has_memory = has_word(tree->own, "cgroup.subtree_control", "memory");
     tree->has_cpu = has_word(tree->own, "cgroup.subtree_control", "cpu");
     tree->has_pids = has_word(tree->own, "cgroup.subtree_control", "pids");
@@ -245,26 +248,26 @@ void cgroup_abandon(const struct cgroup_tree *tree)
 {
     if (tree->own[0])
         clear(tree);
-    if (tree->has_stepped_aside)
-        (void)turn_controllers(tree, '-'); // or no process could be started in OWN again
+    if (tree->is_in_leaf)
+        (void)set_controllers(tree, '-'); // otherwise no process could be started in OWN again
 }
 
 void cgroup_close(struct cgroup_tree *tree)
 {
     cgroup_abandon(tree);
-    if (tree->has_stepped_aside)
-        step_back(tree);
+    if (tree->is_in_leaf)
+        leave_leaf(tree);
     free(tree->dying);
     *tree = (struct cgroup_tree){0};
 }
 
-// --- of runs -----------------------------------------------------------------
+// --- per-run cgroups ---
 
 struct cgroup cgroup_get(const struct cgroup_tree *tree, uint64_t number)
 {
     char name[sizeof tree->prefix + 24];
     snprintf(name, sizeof name, "%s%llu", tree->prefix, (unsigned long long)number);
-    return below(tree->own, name);
+    return join_path(tree->own, name);
 }
 
 uint64_t cgroup_add(struct cgroup_tree *tree)
@@ -277,9 +280,10 @@ uint64_t cgroup_add(struct cgroup_tree *tree)
 void cgroup_release(const struct cgroup_tree *tree, uint64_t number)
 {
     const struct cgroup from = cgroup_get(tree, number),
-                        to = below(tree->own, tree->has_stepped_aside ? ASIDE : ".");
+                        to = join_path(tree->own, tree->is_in_leaf ? AGENT_LEAF : ".");
     bool has_moved = true;
-    for (int round = 0; has_moved && round < RELEASE_ROUND_COUNT; round++) { // they may fork meanwhile
+    // Repeat, because processes may fork meanwhile
+    for (int round = 0; has_moved && round < RELEASE_ROUND_COUNT; round++) {
         char *text = load(from.path, "cgroup.procs"), *rest;
         has_moved = false;
         for (const char *word = strtok_r(text, "\n", &rest); word; word = strtok_r(NULL, "\n", &rest))

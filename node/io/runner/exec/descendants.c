@@ -15,7 +15,7 @@
 #include "node/io/runner/exec/background.h"
 #include "node/io/runner/exec/environment.h"
 
-enum { ENVIRONMENT_SIZE_MAX = 4 * 1024 * 1024 }; // more than the kernel lets a program start with
+enum { ENVIRONMENT_SIZE_MAX = 4 * 1024 * 1024 }; // exceeds the kernel's limit on the initial environment
 
 int descendants_adopt(void)
 {
@@ -42,7 +42,8 @@ static bool find_in(struct bytes environment, struct run_id *ret_run)
     return false;
 }
 
-// The run a process belongs to by its environment. False: none, or it is gone, or not ours to read.
+// Reads the run id from the environment of a process. Returns false if it has none, has exited or cannot be
+// read.
 static bool find_run(pid_t pid, struct run_id *ret_run)
 {
     char path[64];
@@ -61,29 +62,29 @@ static void add_pid(struct pids *pids, long pid)
     *APPEND(pids->items, pids->count, pids->capacity) = (pid_t)pid;
 }
 
-struct facts {
+struct proc_stat {
     struct descendants_process process;
     pid_t parent, session;
     size_t thread_count;
 };
 
-// Zeroes of one that is gone.
-static struct facts facts_of(long pid)
+// Parses /proc/PID/stat. Returns a zeroed struct if the process has exited.
+static struct proc_stat read_stat(long pid)
 {
     char path[64], text[1024];
     int parent, session, thread_count;
-    unsigned long long born_ticks;
+    unsigned long long start_ticks;
     snprintf(path, sizeof path, "/proc/%ld/stat", pid);
     file_read_text(AT_FDCWD, path, 0, text, sizeof text);
-    const char *name_end = strrchr(text, ')'); // the name may contain anything
+    const char *name_end = strrchr(text, ')'); // the process name may itself contain ')'
     if (!name_end ||
         sscanf(name_end, ") %*s %d %*s %d %*s %*s %*s %*s %*s %*s %*s %*s %*s %*s %*s %*s %*s %d %*s %llu",
-               &parent, &session, &thread_count, &born_ticks) != 4)
-        return (struct facts){0};
-    return (struct facts){{(pid_t)pid, born_ticks}, parent, session, (size_t)thread_count};
+               &parent, &session, &thread_count, &start_ticks) != 4)
+        return (struct proc_stat){0};
+    return (struct proc_stat){{(pid_t)pid, start_ticks}, parent, session, (size_t)thread_count};
 }
 
-// Every process, or only the children of `parent`.
+// Lists the children of `parent`, or all processes if `parent` is 0.
 static struct pids list_processes(long parent)
 {
     struct pids pids = {0};
@@ -91,7 +92,7 @@ static struct pids list_processes(long parent)
     const struct dirent *entry;
     while (folder && (entry = readdir(folder))) {
         long pid = strtol(entry->d_name, NULL, 10);
-        if (pid > 0 && (!parent || facts_of(pid).parent == parent))
+        if (pid > 0 && (!parent || read_stat(pid).parent == parent))
             add_pid(&pids, pid);
     }
     if (folder)
@@ -106,7 +107,7 @@ static struct pids list_children(void)
     CLEANUP(buffer_deinit) struct buffer text = {0};
     snprintf(path, sizeof path, "/proc/self/task/%ld/children", (long)getpid());
     if (!read_file(path, &text)) {
-        return list_processes(getpid()); // a kernel without this file
+        return list_processes(getpid()); // this kernel has no `children` file
     }
     buffer_add_u8(&text, 0);
     char *rest = (char *)text.data;
@@ -121,40 +122,40 @@ static struct pids list_children(void)
     return pids;
 }
 
-size_t descendants_sweep(const struct descendants_judge *judge, bool any_live)
+size_t descendants_sweep(const struct descendants_filter *filter, bool any_live)
 {
     size_t killed = 0;
     struct pids pids = list_children();
     for (size_t i = 0; i < pids.count; i++) {
         struct run_id run;
-        if (judge->is_known(judge->context, pids.items[i]))
+        if (filter->is_known(filter->context, pids.items[i]))
             continue;
         bool named = find_run(pids.items[i], &run);
-        if ((named ? judge->is_live(judge->context, &run) : any_live) ||
+        if ((named ? filter->is_live(filter->context, &run) : any_live) ||
             background_is_kept(pids.items[i], named))
             continue;
-        // Ours and not reaped: the number cannot belong to anybody else by now.
+        // The process is our unreaped child, so its pid cannot have been reused.
         killed += kill(pids.items[i], SIGKILL) == 0;
     }
     free(pids.items);
     return killed;
 }
 
-size_t descendants_kill_everywhere(const struct descendants_judge *judge)
+size_t descendants_kill_everywhere(const struct descendants_filter *filter)
 {
     size_t killed = 0;
     struct pids pids = list_processes(0);
     for (size_t i = 0; i < pids.count; i++) {
         struct run_id run;
         if (pids.items[i] != getpid() && find_run(pids.items[i], &run) &&
-            !judge->is_live(judge->context, &run))
+            !filter->is_live(filter->context, &run))
             killed += kill(pids.items[i], SIGKILL) == 0;
     }
     free(pids.items);
     return killed;
 }
 
-// --- of a run that goes on ---------------------------------------------------
+// --- processes of a live run ---
 
 static bool is_listed(const struct descendants_list *list, pid_t pid)
 {
@@ -164,24 +165,24 @@ static bool is_listed(const struct descendants_list *list, pid_t pid)
 static bool is_adopted_from(const struct descendants_family *family, pid_t pid)
 {
     struct run_id run;
-    return !family->judge->is_known(family->judge->context, pid) && find_run(pid, &run) &&
+    return !family->filter->is_known(family->filter->context, pid) && find_run(pid, &run) &&
            run_id_equal(&run, family->run);
 }
 
-static void add_process(struct descendants_list *list, const struct facts *facts)
+static void add_process(struct descendants_list *list, const struct proc_stat *proc_stat)
 {
-    if (!is_listed(list, facts->process.pid))
-        *APPEND(list->items, list->count, list->capacity) = facts->process;
+    if (!is_listed(list, proc_stat->process.pid))
+        *APPEND(list->items, list->count, list->capacity) = proc_stat->process;
 }
 
 bool descendants_find_more(const struct descendants_family *family, struct descendants_list *list)
 {
     struct pids pids = list_processes(0);
-    AUTO_FREE struct facts *all = base_alloc(pids.count + 1, sizeof *all);
+    AUTO_FREE struct proc_stat *all = base_alloc(pids.count + 1, sizeof *all);
     size_t count_before = list->count;
     pid_t self = getpid();
     for (size_t i = 0; i < pids.count; i++) {
-        all[i] = facts_of(pids.items[i]);
+        all[i] = read_stat(pids.items[i]);
         if (all[i].parent == self &&
             (all[i].session == family->leader || is_adopted_from(family, pids.items[i])))
             add_process(list, &all[i]);
@@ -196,8 +197,8 @@ bool descendants_find_more(const struct descendants_family *family, struct desce
 
 void descendants_signal(const struct descendants_process *process, int signal)
 {
-    const struct descendants_process now = facts_of(process->pid).process;
-    if (now.pid && now.born_ticks == process->born_ticks)
+    const struct descendants_process now = read_stat(process->pid).process;
+    if (now.pid && now.start_ticks == process->start_ticks)
         kill(now.pid, signal);
 }
 
@@ -210,7 +211,7 @@ size_t descendants_count_tasks(uid_t user)
         struct stat status;
         snprintf(path, sizeof path, "/proc/%ld", (long)pids.items[i]);
         if (stat(path, &status) == 0 && status.st_uid == user)
-            count += facts_of(pids.items[i]).thread_count;
+            count += read_stat(pids.items[i]).thread_count;
     }
     free(pids.items);
     return count;

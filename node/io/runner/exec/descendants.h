@@ -1,10 +1,9 @@
-// descendants.h - finds the processes of runs, wherever they went: by parent, and by KATYDID_RUN in their
-// environment.
+// descendants.h - finds the processes of a run, by parentage and by KATYDID_RUN in their environment.
 //
-// The runner is a child subreaper: whatever a job leaves behind becomes a child of the runner, however
-// it called setsid or forked twice. What of those names a run that has ended is killed. After a crash
-// of the runner nothing is a child of the new one; then every process of the machine is looked at.
-// A process that cleared its environment cannot be attributed; see descendants_sweep.
+// The runner is a child subreaper, so every process that a job leaves behind is reparented to it, even after
+// setsid or a double fork. Those that belong to a finished run are killed. After a crash the new runner has
+// no such children, so it scans all processes on the machine. A process that cleared its environment cannot
+// be attributed to a run; see descendants_sweep.
 #ifndef NODE_IO_RUNNER_EXEC_DESCENDANTS_H
 #define NODE_IO_RUNNER_EXEC_DESCENDANTS_H
 
@@ -12,28 +11,28 @@
 
 #include "proto/ids.h"
 
-// Once at start. 0 or -errno.
+// Makes this process a child subreaper. Call once at startup. Returns 0 or -errno.
 int descendants_adopt(void) WARN_UNUSED;
 
-struct descendants_judge {
-    // A child of ours that we started as such: a job's leader or the network process.
+struct descendants_filter {
+    // Returns true for a child that the runner started itself, such as a run's leader or the network process.
     bool (*is_known)(const void *context, pid_t pid);
-    // Whether this run is still going on.
+    // Returns true if the run is still in progress.
     bool (*is_live)(const void *context, const struct run_id *run);
     const void *context;
 };
 
-// Kills every adopted child whose run is over, but those of background.h. One that names no run is killed
-// when `any_live` is false: then no run is left it could belong to. Call again after each death until it
-// returns 0; their own children come up then. Returns how many were killed.
-size_t descendants_sweep(const struct descendants_judge *judge, bool any_live);
+// Kills every adopted child whose run has ended, except kept background processes (background.h), and returns
+// their number. A child without KATYDID_RUN is killed only if `any_live` is false. Call again after each
+// death until it returns 0, because the children of killed processes are adopted in turn.
+size_t descendants_sweep(const struct descendants_filter *filter, bool any_live);
 
-// Kills every process of the machine whose run is not live. Returns how many there were.
-size_t descendants_kill_everywhere(const struct descendants_judge *judge);
+// Kills every process on the machine that belongs to a run which is not live. Returns the number killed.
+size_t descendants_kill_everywhere(const struct descendants_filter *filter);
 
 struct descendants_process {
     pid_t pid;
-    uint64_t born_ticks; // tells it from a later one with its number
+    uint64_t start_ticks; // start time, which detects pid reuse
 };
 
 struct descendants_list {
@@ -42,17 +41,17 @@ struct descendants_list {
 };
 
 struct descendants_family {
-    pid_t leader; // not reaped yet
+    pid_t leader; // the run's first process, not yet reaped
     const struct run_id *run;
-    const struct descendants_judge *judge; // its is_known saves reading the environments of other leaders
+    const struct descendants_filter *filter; // is_known avoids reading the environment of other runs' leaders
 };
 
-// Adds the processes of a live run that are not in `list` yet, parents before their children: those of its
-// session, those we adopted that name it, and all that descend from one in the list. Looks at every process
-// of the machine. False: there was no new one.
+// Scans /proc and appends the run's processes that are not yet in `list`, parents first: members of its
+// session, adopted processes with its run id, and their descendants. Returns false if none was added.
 bool descendants_find_more(const struct descendants_family *family, struct descendants_list *list);
-void descendants_signal(const struct descendants_process *process, int signal); // unless it is gone
+// Does nothing if the process has exited
+void descendants_signal(const struct descendants_process *process, int signal);
 
-size_t descendants_count_tasks(uid_t user); // processes and threads of that user, on the whole machine
+size_t descendants_count_tasks(uid_t user); // counts the user's processes and threads on the machine
 
 #endif

@@ -1,8 +1,9 @@
-// flaw.h - what is wrong with the program of a job, as far as its file shows: not there, not executable, a
-// script from Windows, one without #! or without its interpreter.
+// flaw.h - executable check: diagnoses why a job's program cannot start.
 //
-// Nothing is executed, and files are looked at with the rights of the caller. To find takes no memory and no
-// lock, so a child may do it between clone and exec (spawn.h); the words are made afterwards.
+// It detects a missing or non-executable file, Windows line endings, a missing #! line and a missing
+// interpreter. Nothing is executed, and files are read with the caller's permissions. flaw_find neither
+// allocates nor locks, so a child may call it between clone and exec (spawn.h); flaw_explain builds the
+// message afterwards.
 #ifndef NODE_IO_RUNNER_EXEC_FLAW_H
 #define NODE_IO_RUNNER_EXEC_FLAW_H
 
@@ -12,25 +13,25 @@
 struct definition;
 
 enum {
-    FLAW_ROOM = 256, // for a path; as much of a first line as Linux reads
+    FLAW_ROOM = 256, // size of a path buffer; Linux reads this much of a #! line
 };
 
 struct flaw_subject {
-    char program[FLAW_ROOM]; // without a slash it is looked for; "": nobody can tell which it is
-    char node[NAME_ROOM];    // what this machine is called
-    bool is_for_shell;       // which runs a script without #! itself
-    bool is_as_user;         // the caller has the rights of the job, so what it may not do counts
+    char program[FLAW_ROOM]; // path, or a name to search in PATH; "" if unknown
+    char node[NAME_ROOM];    // name of this node
+    bool is_for_shell;       // started by a shell, which runs scripts that lack #!
+    bool is_as_user;         // the caller runs as the job's user, so permission errors count
 };
 
 enum flaw_kind {
     FLAW_NONE,
     FLAW_MISSING,
     FLAW_FORBIDDEN,
-    FLAW_NO_PROGRAM,
+    FLAW_NOT_A_FILE,
     FLAW_MODE,
-    FLAW_WINDOWS,
+    FLAW_CRLF,
     FLAW_INTERPRETER,
-    FLAW_BARE, // no #!
+    FLAW_NO_SHEBANG, // the script has no #! line
 };
 
 struct flaw {
@@ -39,14 +40,17 @@ struct flaw {
     char interpreter[FLAW_ROOM];
 };
 
-// Of a line for the shell only what is beyond doubt: a whole path as its first word.
+// Returns the program to check for a job. For a shell job the program is known only if the first word is an
+// absolute path.
 struct flaw_subject flaw_subject_of(const struct definition *definition, const char *node);
-const char *flaw_search_path(const struct definition *definition); // its PATH
+const char *flaw_search_path(const struct definition *definition); // returns the job's PATH
 
-// What hangs on the folder in which the job starts is taken to be well.
+// Checks the program. Paths that depend on the job's working directory are assumed to be valid.
 void flaw_find(const struct flaw_subject *subject, const char *search_path, struct flaw *ret_flaw);
-bool flaw_is_fatal(const struct flaw_subject *subject, const struct flaw *flaw); // it cannot start so
-bool flaw_is_of_script(const struct flaw *flaw); // a shell has misleading words for it
+// True if the program cannot start
+bool flaw_is_fatal(const struct flaw_subject *subject, const struct flaw *flaw);
+bool flaw_is_script_error(
+    const struct flaw *flaw); // true for script errors, which shells report misleadingly
 // Returns the empty reason for FLAW_NONE.
 struct reason flaw_explain(const struct flaw_subject *subject, const struct flaw *flaw);
 

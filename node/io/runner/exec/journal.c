@@ -6,16 +6,16 @@
 #include "proto/sorted.h"
 
 enum mark {
-    MARK_STARTED = 1,  // key, boot, started, start frame
-    MARK_ENDED,        // ended frame
-    MARK_ACKNOWLEDGED, // run
-    MARK_SEEN,         // key, attempt, at: what is left of an acknowledged run
-    MARK_WATERMARK,    // series, due
+    MARK_STARTED = 1,  // payload: key, boot id, STARTED frame
+    MARK_ENDED,        // payload: ENDED frame
+    MARK_ACKNOWLEDGED, // payload: run id
+    MARK_SEEN,         // payload: key, attempt, time; replay-guard entry of an acknowledged run
+    MARK_WATERMARK,    // payload: series, due time
 };
 
-enum { COMPACT_SIZE_MIN = 2 * 1024 * 1024 }; // some seconds of a thousand runs each
+enum { COMPACT_SIZE_MIN = 2 * 1024 * 1024 }; // a few seconds of entries at 1,000 runs per second
 
-// What stands in the file of a run, to be written again when it is rewritten.
+// The latest journal entry of an unacknowledged run, kept for compaction.
 struct journal_open_run {
     struct run_id run;
     struct buffer mark; // owned; MARK_STARTED, then MARK_ENDED
@@ -50,7 +50,7 @@ static struct journal_open_run *find_open(const struct journal *journal, const s
                                                                                       : NULL;
 }
 
-// Makes one where there is none.
+// Returns the entry of an unacknowledged run, creating it if necessary.
 static struct journal_open_run *get_open(struct journal *journal, const struct run_id *run)
 {
     size_t at;
@@ -98,8 +98,8 @@ static void load_started(struct journal *journal, struct bytes payload)
     if (!read_started(payload, &started))
         return;
     const struct frame *frame = &started.leftover.frame;
-    bool noted = seen_add(&journal->seen, &started.key, frame->start.attempt, frame->started_ms);
-    if (noted && !find_open(journal, &frame->run))
+    bool is_added = seen_add(&journal->seen, &started.key, frame->start.attempt, frame->started_ms);
+    if (is_added && !find_open(journal, &frame->run))
         buffer_add(&get_open(journal, &frame->run)->mark, payload.data, payload.size);
 }
 
@@ -108,7 +108,8 @@ static void load_ended(struct journal *journal, struct bytes payload)
     struct frame frame;
     if (!read_ended(payload, &frame))
         return;
-    struct journal_open_run *open = get_open(journal, &frame.run); // new: its start was on a damaged page
+    // Creates the entry if the start record was damaged
+    struct journal_open_run *open = get_open(journal, &frame.run);
     buffer_clear(&open->mark);
     buffer_add(&open->mark, payload.data, payload.size);
 }
@@ -117,24 +118,25 @@ static void load_mark(void *context, struct bytes payload)
 {
     struct journal *journal = context;
     struct reader *reader = &(struct reader){.rest = payload};
-    enum mark mark = (enum mark)reader_u8(reader);
-    if (mark == MARK_STARTED) {
+    enum mark entry = (enum mark)reader_u8(reader);
+    if (entry == MARK_STARTED) {
         load_started(journal, payload);
-    } else if (mark == MARK_ENDED) {
+    } else if (entry == MARK_ENDED) {
         load_ended(journal, payload);
-    } else if (mark == MARK_ACKNOWLEDGED) {
+    } else if (entry == MARK_ACKNOWLEDGED) {
         struct run_id run;
         reader_copy(reader, run.b, sizeof run.b);
         struct journal_open_run *open = reader_is_done(reader) ? find_open(journal, &run) : NULL;
         if (open)
             remove_open(journal, open);
-    } else if (mark == MARK_SEEN) {
+    } else if (entry == MARK_SEEN) {
         struct seen_key key = read_key(reader);
         uint16_t attempt = reader_u16(reader);
         int64_t at_ms = (int64_t)reader_u64(reader);
         if (reader_is_done(reader) && attempt > 0)
-            (void)!seen_add(&journal->seen, &key, attempt, at_ms); // it was within bounds when it was written
-    } else if (mark == MARK_WATERMARK) {
+            // Cannot fail: the entry fitted when it was written
+            (void)!seen_add(&journal->seen, &key, attempt, at_ms);
+    } else if (entry == MARK_WATERMARK) {
         uint64_t series = reader_u64(reader);
         int64_t due_ms = (int64_t)reader_u64(reader);
         if (reader_is_done(reader))
@@ -150,7 +152,7 @@ static void write_seen(struct applog *fresh, const struct seen *seen)
         buffer_add_u8(&out, MARK_WATERMARK);
         buffer_add_u64(&out, seen->watermarks[i].series);
         buffer_add_u64(&out, (uint64_t)seen->watermarks[i].due_ms);
-        applog_append_late(fresh, buffer_view(&out));
+        applog_append_buffered(fresh, buffer_view(&out));
     }
     for (size_t i = 0; i < seen->slot_count; i++) {
         const struct seen_entry *entry = &seen->slots[i];
@@ -161,22 +163,22 @@ static void write_seen(struct applog *fresh, const struct seen *seen)
         add_key(&out, &entry->key);
         buffer_add_u16(&out, entry->attempt);
         buffer_add_u64(&out, (uint64_t)entry->at_ms);
-        applog_append_late(fresh, buffer_view(&out));
+        applog_append_buffered(fresh, buffer_view(&out));
     }
 }
 
-static void write_fresh(void *context, struct applog *fresh)
+static void write_compacted(void *context, struct applog *fresh)
 {
     const struct journal *journal = context;
     write_seen(fresh, &journal->seen);
     for (size_t i = 0; i < journal->open_count; i++)
-        applog_append_late(fresh, buffer_view(&journal->open[i]->mark));
+        applog_append_buffered(fresh, buffer_view(&journal->open[i]->mark));
 }
 
 static int compact(struct journal *journal, int64_t wall_ms)
 {
     seen_expire(&journal->seen, wall_ms);
-    int r = applog_replace(&journal->log, write_fresh, journal);
+    int r = applog_replace(&journal->log, write_compacted, journal);
     journal->compact_at_bytes = MAX_OF(journal->log.size_bytes * 3, (uint64_t)COMPACT_SIZE_MIN);
     return r;
 }
@@ -187,29 +189,30 @@ int journal_forget_ahead(struct journal *journal, int64_t wall_ms)
     return compact(journal, wall_ms);
 }
 
-static void tell_left(struct journal *journal, journal_left *left, void *context)
+static void report_leftovers(struct journal *journal, journal_leftover_fn *left, void *context)
 {
     for (size_t i = 0; i < journal->open_count; i++) {
-        struct bytes mark = buffer_view(&journal->open[i]->mark);
+        struct bytes entry = buffer_view(&journal->open[i]->mark);
         struct started started = {0};
-        bool known = mark.data[0] == MARK_STARTED ? read_started(mark, &started)
-                                                  : read_ended(mark, &started.leftover.frame);
+        bool known = entry.data[0] == MARK_STARTED ? read_started(entry, &started)
+                                                   : read_ended(entry, &started.leftover.frame);
         if (known)
             left(context, &started.leftover);
     }
 }
 
-int journal_open(struct journal *journal, int directory, int64_t wall_ms, journal_left *left, void *context)
+int journal_open(struct journal *journal, int directory, int64_t wall_ms, journal_leftover_fn *left,
+                 void *context)
 {
     *journal = (struct journal){.log.fd = -1, .compact_at_bytes = COMPACT_SIZE_MIN};
     int r = applog_open(&journal->log, directory, "journal", load_mark, journal);
-    // Without room for a new file the old one goes on, which is good and only longer.
+    // If the disk is too full to compact, keep using the old file, which is still valid.
     if (r == 0 && journal->log.size_bytes > COMPACT_SIZE_MIN)
         r = compact(journal, wall_ms);
     if (r == -ENOSPC)
         r = 0;
     if (r == 0)
-        tell_left(journal, left, context);
+        report_leftovers(journal, left, context);
     else
         journal_close(journal);
     return r;
@@ -248,7 +251,7 @@ int journal_start(struct journal *journal, const struct journal_leftover *start,
 int journal_end(struct journal *journal, const struct frame *ended)
 {
     struct journal_open_run *open =
-        get_open(journal, &ended->run); // new: inherited, and its start is damaged
+        get_open(journal, &ended->run); // creates the entry if an inherited run's start record was damaged
     assert(ended->kind == FRAME_ENDED);
     buffer_clear(&open->mark);
     buffer_add_u8(&open->mark, MARK_ENDED);
@@ -265,12 +268,12 @@ void journal_acknowledge(struct journal *journal, const struct run_id *run)
     remove_open(journal, open);
     buffer_add_u8(&out, MARK_ACKNOWLEDGED);
     buffer_add(&out, run->b, sizeof run->b);
-    applog_append_late(&journal->log, buffer_view(&out));
+    applog_append_buffered(&journal->log, buffer_view(&out));
 }
 
 int journal_sync(struct journal *journal, int64_t wall_ms)
 {
-    // A rewrite that found no room leaves the old file, which is good and only longer.
+    // If compaction fails, the old file is still valid and is synced instead.
     if (journal->log.size_bytes > journal->compact_at_bytes && compact(journal, wall_ms) == 0)
         return 0;
     return applog_sync(&journal->log);

@@ -1,11 +1,11 @@
-// journal.h - what started and how it ended, on disk before it starts: DIR/runner/journal.
+// journal.h - the runner's write-ahead journal of run starts and results: DIR/runner/journal.
 //
-// A run has up to three marks: STARTED (written before exec), ENDED (with the result), ACKNOWLEDGED
-// (the network process has stored the result). A runner that starts finds those that lack the second
-// (lost with an earlier runner) or the third (to be told again). The attempts themselves are
-// remembered in seen.h. Marks are synced within a second by journal_sync; a start that was an order is
-// synced at once, because an order is executed once.
-// Functions return 0 or -errno; after an error nothing may start (applog.h).
+// A run has up to three entries: STARTED (written before exec), ENDED (with the result) and ACKNOWLEDGED (the
+// network process has stored the result). At startup, a run without ENDED was lost with the previous runner,
+// and a run without ACKNOWLEDGED is reported again. The journal also persists the replay guard (seen.h).
+// journal_sync makes entries durable within a second; the start of a manual run is synced at once, because a
+// run request must execute only once.
+// Functions return 0 or -errno. After an error no run may start (applog.h).
 #ifndef NODE_IO_RUNNER_EXEC_JOURNAL_H
 #define NODE_IO_RUNNER_EXEC_JOURNAL_H
 
@@ -14,42 +14,43 @@
 #include "proto/frame.h"
 
 enum {
-    JOURNAL_FULL = 1, // start: no more orders can be remembered
+    JOURNAL_FULL = 1, // from journal_start: the replay guard is full of run requests
 };
 
 struct journal {
     struct applog log;
     struct seen seen;
-    struct journal_open_run **open; // owned; not acknowledged yet, by id
+    struct journal_open_run **open; // owned; unacknowledged runs, sorted by id
     size_t open_count, open_capacity;
     uint64_t compact_at_bytes;
 };
 
 // A run that was not acknowledged when the journal was opened.
 struct journal_leftover {
-    struct frame frame; // ENDED as it was reported; else kind STARTED with run, start and started_ms
-    uint8_t boot[16];   // of the boot in which it started
+    struct frame frame; // the ENDED frame, or else a STARTED frame with run, start and started_ms
+    uint8_t boot[16];   // boot id at the time the run started
 };
-typedef void journal_left(void *context, const struct journal_leftover *leftover);
+typedef void journal_leftover_fn(void *context, const struct journal_leftover *leftover);
 
-// Reads, forgets what is old, and calls `left` for each run not acknowledged.
-int journal_open(struct journal *journal, int directory, int64_t wall_ms, journal_left *left,
+// Loads the journal, expires old entries, and calls `left` for each unacknowledged run.
+int journal_open(struct journal *journal, int directory, int64_t wall_ms, journal_leftover_fn *left,
                  void *context) WARN_UNUSED;
 void journal_close(struct journal *journal); // safe after a failed open
 
-// Before exec. 0, JOURNAL_FULL or -errno.
+// Records the start of a run; call it before exec. Returns 0, JOURNAL_FULL or -errno.
 int journal_start(struct journal *journal, const struct journal_leftover *start,
                   const struct seen_key *key) WARN_UNUSED;
-// `ended` is the FRAME_ENDED that is told to the network process.
+// Records a result. `ended` is the FRAME_ENDED that is sent to the network process.
 int journal_end(struct journal *journal, const struct frame *ended) WARN_UNUSED;
-// Written with the next mark: an end that is told once more does no harm.
+// Records that the result was stored. The write is deferred to the next entry, because reporting a result
+// twice is harmless.
 void journal_acknowledge(struct journal *journal, const struct run_id *run);
 
-// Time was ahead: starts for due times later than wall_ms are forgotten, for those will come. Whoever asks
-// for this without need gains nothing: what is not due by our clock does not start.
+// Forgets starts with due times after `wall_ms`, so that they can run after a clock that was ahead is
+// corrected. This cannot be abused, because a run that is not due by our clock never starts.
 int journal_forget_ahead(struct journal *journal, int64_t wall_ms) WARN_UNUSED;
 
-// Makes all marks durable; now and then rewrites the file without what is no longer needed.
+// Syncs all entries to disk, and compacts the file when it has grown too large.
 int journal_sync(struct journal *journal, int64_t wall_ms) WARN_UNUSED;
 
 #endif

@@ -14,7 +14,8 @@ bool lifeline_open(struct lifeline *ret_lifeline)
     struct lifeline lifeline;
     if (pipe2(lifeline.ends, O_CLOEXEC) != 0)
         return false;
-    (void)fcntl(lifeline.ends[0], F_SETPIPE_SZ, 1); // or it counts as 64 KiB towards the limit of its user
+    // Otherwise the pipe counts 64 KiB against the user's limit
+    (void)fcntl(lifeline.ends[0], F_SETPIPE_SZ, 1);
     if (!arm(lifeline.ends[0]) || !arm(lifeline.ends[1]))
         lifeline_close(&lifeline);
     *ret_lifeline = lifeline;

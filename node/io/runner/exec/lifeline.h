@@ -1,20 +1,22 @@
-// lifeline.h - a command dies with the runner, and not when the runner becomes another program.
+// lifeline.h - parent-death signal that kills a command when the runner dies, but not when the runner calls
+// exec.
 //
-// The kernel's own death signal cannot tell the two apart: it comes when the thread that started the command
-// ends, and an exec ends all threads but one. So the runner holds both ends of a pipe that nobody uses, each
-// of which sends SIGKILL to the command when the other is closed (O_ASYNC, F_SETSIG). An exec keeps them
-// open; any death closes them.
+// PR_SET_PDEATHSIG cannot distinguish the two: it fires when the thread that started the command exits, and
+// exec ends all threads but one. Instead the runner holds both ends of an unused pipe, each set to send
+// SIGKILL to the command when the other is closed (O_ASYNC, F_SETSIG). The ends stay open across a hot
+// upgrade and close when the runner dies.
 #ifndef NODE_IO_RUNNER_EXEC_LIFELINE_H
 #define NODE_IO_RUNNER_EXEC_LIFELINE_H
 
 #include "proto/base.h"
 
-struct lifeline { // a zeroed one is none
-    int ends[2];  // close-on-exec. The command names itself as their owner (spawn.c)
+struct lifeline { // a zeroed struct means no pipe
+    int ends[2];  // close-on-exec; the command makes itself their signal owner (spawn.c)
 };
 
-// None where the system has no such pipes. False: no descriptors are left, and errno says so.
+// Creates the pipe, or leaves it zeroed if the system lacks support. Returns false and sets errno if no
+// descriptors are left.
 bool lifeline_open(struct lifeline *ret_lifeline) WARN_UNUSED;
-void lifeline_close(struct lifeline *lifeline); // kills the command, if it still runs
+void lifeline_close(struct lifeline *lifeline); // kills the command if it is still running
 
 #endif

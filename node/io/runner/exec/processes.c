@@ -12,21 +12,21 @@
 #include "proto/reason.h"
 
 static const bool ALLOWED[4][4] = {
-    // [from][to]
+    // Indexed by [current state][new state].
     [PROCESSES_RUNNING] = {[PROCESSES_STOPPING] = true, [PROCESSES_KILLED] = true, [PROCESSES_ENDED] = true},
     [PROCESSES_STOPPING] = {[PROCESSES_KILLED] = true, [PROCESSES_ENDED] = true},
     [PROCESSES_KILLED] = {[PROCESSES_ENDED] = true},
 };
 
-static void move(struct processes_run *run, enum processes_state state)
+static void set_state(struct processes_run *run, enum processes_state state)
 {
     assert(ALLOWED[run->state][state]);
     run->state = state;
 }
 
-bool processes_is_keeping(const struct processes_run *run)
+bool processes_keeps_background(const struct processes_run *run)
 {
-    return run->keeps_background && run->cause == PROCESSES_BY_ITSELF;
+    return run->keeps_background && run->cause == PROCESSES_NOT_STOPPED;
 }
 
 static void close_pipes(struct processes_run *run)
@@ -43,7 +43,7 @@ static void close_pipes(struct processes_run *run)
 bool processes_close_silent(struct processes_run *run)
 {
     struct pollfd ends[] = {{.fd = run->output, .events = POLLIN}, {.fd = run->errors, .events = POLLIN}};
-    if (run->taken[0] || run->taken[1] || poll(ends, COUNT_OF(ends), 0) != COUNT_OF(ends) ||
+    if (run->consumed[0] || run->consumed[1] || poll(ends, COUNT_OF(ends), 0) != COUNT_OF(ends) ||
         ends[0].revents != POLLHUP || ends[1].revents != POLLHUP)
         return false;
     close_pipes(run);
@@ -54,12 +54,12 @@ void processes_deinit(struct processes *processes)
 {
     for (size_t i = 0; i < processes->count; i++) {
         close_pipes(processes->items[i]);
-        lifeline_close(&processes->items[i]->lifeline);
-        cage_deinit(&processes->items[i]->cage, &processes->house);
+        lifeline_close(&processes->items[i]->parent_death);
+        cage_deinit(&processes->items[i]->limits, &processes->shared);
         free(processes->items[i]);
     }
     free(processes->items);
-    cage_close_house(&processes->house);
+    cage_close_shared(&processes->shared);
     *processes = (struct processes){0};
 }
 
@@ -113,7 +113,7 @@ static void add_live(struct processes *processes, struct processes_run *run)
     run->next_by_job = *by_job;
     *by_job = run;
     processes->live_count++;
-    processes->look_at_ms = MIN_OF(processes->look_at_ms, run->deadline_ms);
+    processes->next_check_ms = MIN_OF(processes->next_check_ms, run->deadline_ms);
 }
 
 static void remove_live(struct processes *processes, struct processes_run *run)
@@ -123,14 +123,14 @@ static void remove_live(struct processes *processes, struct processes_run *run)
         link = &(*link)->next_by_job;
     *link = run->next_by_job;
     processes->live_count--;
-    lifeline_close(&run->lifeline);
+    lifeline_close(&run->parent_death);
 }
 
 struct processes_run *processes_add(struct processes *processes, const struct processes_run *run)
 {
     GROW(processes->items, processes->count + 1, processes->capacity);
     struct processes_run *copy = base_copy(run, sizeof *run);
-    copy->place = processes->count;
+    copy->index = processes->count;
     copy->next_by_id = processes->by_id[copy->id.b[0]];
     processes->by_id[copy->id.b[0]] = copy;
     processes->items[processes->count++] = copy;
@@ -149,37 +149,38 @@ void processes_remove(struct processes *processes, struct processes_run *run)
         link = &(*link)->next_by_id;
     *link = run->next_by_id;
     struct processes_run *last = processes->items[--processes->count];
-    processes->items[run->place] = last;
-    last->place = run->place;
+    processes->items[run->index] = last;
+    last->index = run->index;
     close_pipes(run);
     free(run);
 }
 
-static void take_from(int descriptor, uint64_t until, uint64_t *taken)
+static void discard_from(int descriptor, uint64_t until, uint64_t *taken)
 {
     uint8_t memory[16 * 1024];
-    uint64_t limit = *taken + PROCESSES_TAKE_BYTES_MAX;
+    uint64_t limit = *taken + PROCESSES_DRAIN_MAX;
     while (descriptor >= 0 && *taken < until && *taken < limit) {
         ssize_t size = read(descriptor, memory, (size_t)MIN_OF(until - *taken, (uint64_t)sizeof memory));
         if (size <= 0)
-            return; // the ends are non-blocking
+            return; // the pipes are non-blocking, so no more data is available
         *taken += (uint64_t)size;
     }
 }
 
-void processes_take(struct processes_run *run, const uint64_t until[2])
+void processes_consume(struct processes_run *run, const uint64_t until[2])
 {
-    take_from(run->output, until[0], &run->taken[0]);
-    take_from(run->errors, until[1], &run->taken[1]);
+    discard_from(run->output, until[0], &run->consumed[0]);
+    discard_from(run->errors, until[1], &run->consumed[1]);
 }
 
-// The leader is not reaped yet, so its number still names this group and no other.
+// Signals the run's process group, or aborts its pending spawn on SIGKILL. The leader is not yet reaped, so
+// the group id cannot have been reused.
 static void kill_group(const struct processes_run *run, int signal)
 {
     if (run->pid)
         kill(-run->pid, signal);
     else if (signal == SIGKILL)
-        starters_give_up(run->starting);
+        starters_cancel(run->starting);
 }
 
 static bool is_leader(const void *processes, pid_t pid)
@@ -189,10 +190,10 @@ static bool is_leader(const void *processes, pid_t pid)
 
 static void freeze_now(struct processes *processes, struct processes_run *run, uint64_t now_ms)
 {
-    const struct descendants_judge judge = {.is_known = is_leader, .context = processes};
-    const struct descendants_family family = {.leader = run->pid, .run = &run->id, .judge = &judge};
+    const struct descendants_filter filter = {.is_known = is_leader, .context = processes};
+    const struct descendants_family family = {.leader = run->pid, .run = &run->id, .filter = &filter};
     run->frozen_at_ms = now_ms;
-    cage_freeze(&run->cage, &processes->house, &family);
+    cage_freeze(&run->limits, &processes->shared, &family);
 }
 
 static void freeze(struct processes *processes, struct processes_run *run, uint64_t now_ms)
@@ -206,14 +207,14 @@ static void freeze(struct processes *processes, struct processes_run *run, uint6
         starters_await(run->starting);
 }
 
-static bool stands_still(const struct processes_run *run)
+static bool is_frozen_now(const struct processes_run *run)
 {
     return run->is_frozen && run->pid;
 }
 
 static void end_frozen_time(struct processes_run *run, uint64_t now_ms)
 {
-    uint64_t frozen_ms = stands_still(run) ? now_ms - run->frozen_at_ms : 0;
+    uint64_t frozen_ms = is_frozen_now(run) ? now_ms - run->frozen_at_ms : 0;
     run->frame.frozen_ms += frozen_ms;
     run->deadline_ms += frozen_ms;
     run->is_frozen = false;
@@ -221,8 +222,8 @@ static void end_frozen_time(struct processes_run *run, uint64_t now_ms)
 
 static void thaw(struct processes *processes, struct processes_run *run, uint64_t now_ms)
 {
-    if (stands_still(run))
-        cage_thaw(&run->cage, &processes->house);
+    if (is_frozen_now(run))
+        cage_thaw(&run->limits, &processes->shared);
     end_frozen_time(run, now_ms);
 }
 
@@ -233,10 +234,10 @@ static void stop(struct processes *processes, struct processes_run *run, enum pr
         return;
     kill_group(run, SIGTERM);
     thaw(processes, run, now_ms);
-    kill_group(run, SIGCONT); // somebody else may have stopped it, and it could not obey
+    kill_group(run, SIGCONT); // a stopped process cannot handle SIGTERM
     run->cause = cause;
     run->deadline_ms = now_ms + run->grace_ms;
-    move(run, PROCESSES_STOPPING);
+    set_state(run, PROCESSES_STOPPING);
 }
 
 static void kill_now(struct processes *processes, struct processes_run *run, enum processes_cause cause,
@@ -246,9 +247,9 @@ static void kill_now(struct processes *processes, struct processes_run *run, enu
         return;
     if (run->state == PROCESSES_RUNNING)
         run->cause = cause;
-    move(run, PROCESSES_KILLED);
+    set_state(run, PROCESSES_KILLED);
     kill_group(run, SIGKILL);
-    cage_kill(&run->cage, &processes->house);
+    cage_kill(&run->limits, &processes->shared);
     thaw(processes, run, now_ms);
 }
 
@@ -257,7 +258,7 @@ void processes_signal(struct processes *processes, struct processes_run *run, en
 {
     if (run->state == PROCESSES_ENDED)
         return;
-    processes->look_at_ms = now_ms;
+    processes->next_check_ms = now_ms;
     switch (signal) {
     case FRAME_TERM:
         stop(processes, run, cause, now_ms);
@@ -277,10 +278,10 @@ void processes_signal(struct processes *processes, struct processes_run *run, en
 void processes_thaw_all(struct processes *processes, uint64_t now_ms)
 {
     for (size_t i = 0; i < processes->count; i++)
-        processes_signal(processes, processes->items[i], FRAME_CONTINUE, PROCESSES_BY_ITSELF, now_ms);
+        processes_signal(processes, processes->items[i], FRAME_CONTINUE, PROCESSES_NOT_STOPPED, now_ms);
 }
 
-static void look_at(struct processes *processes, struct processes_run *run, uint64_t now_ms)
+static void check_deadline(struct processes *processes, struct processes_run *run, uint64_t now_ms)
 {
     if (run->state == PROCESSES_RUNNING && now_ms >= run->deadline_ms)
         stop(processes, run, PROCESSES_TIME_LIMIT, now_ms);
@@ -290,41 +291,41 @@ static void look_at(struct processes *processes, struct processes_run *run, uint
 
 void processes_tick(struct processes *processes, uint64_t now_ms)
 {
-    if (now_ms < processes->look_at_ms)
+    if (now_ms < processes->next_check_ms)
         return;
-    processes->look_at_ms = UINT64_MAX;
+    processes->next_check_ms = UINT64_MAX;
     for (size_t i = 0; i < processes->count; i++) {
         struct processes_run *run = processes->items[i];
-        if (stands_still(run))
+        if (is_frozen_now(run))
             continue;
-        look_at(processes, run, now_ms);
+        check_deadline(processes, run, now_ms);
         if (run->state == PROCESSES_RUNNING || run->state == PROCESSES_STOPPING)
-            processes->look_at_ms = MIN_OF(processes->look_at_ms, run->deadline_ms);
+            processes->next_check_ms = MIN_OF(processes->next_check_ms, run->deadline_ms);
     }
 }
 
 uint64_t processes_deadline_ms(const struct processes *processes)
 {
-    return processes->look_at_ms;
+    return processes->next_check_ms;
 }
 
 void processes_started(struct processes *processes, struct processes_run *run,
-                       const struct starters_done *done, uint64_t now_ms)
+                       const struct starters_result *done, uint64_t now_ms)
 {
     run->starting = NULL;
     run->pid = run->frame.pid = done->pid;
-    run->flaw = done->flaw;
+    run->script_error = done->exec_problem;
     add_pid(processes, run);
     if (run->is_frozen)
         freeze_now(processes, run, now_ms);
-    if (run->state != PROCESSES_RUNNING) // it may have had no process to hear it
+    if (run->state != PROCESSES_RUNNING) // repeat a signal that was sent before the process existed
         kill_group(run, run->state == PROCESSES_KILLED ? SIGKILL : SIGTERM);
     if (run->state == PROCESSES_KILLED)
         reason_copy(run->frame.reason, sizeof run->frame.reason, done->reason.packed);
 }
 
 static const enum ledger_status STATUS_OF[] = {
-    [PROCESSES_BY_ITSELF] = LEDGER_FAILED,
+    [PROCESSES_NOT_STOPPED] = LEDGER_FAILED,
     [PROCESSES_TIME_LIMIT] = LEDGER_TIMEOUT,
     [PROCESSES_CANCELLED] = LEDGER_CANCELLED,
     [PROCESSES_SHUTDOWN] = LEDGER_LOST,
@@ -337,23 +338,24 @@ static bool is_success(const struct processes_run *run, int32_t exit_code)
     return exit_code >= 0 && number_list_has(&run->success_codes, (unsigned)exit_code);
 }
 
-// The shell says "not found" of a script that is there. Other codes than its own are those of what it did
-// run.
+// Returns the reason for a failing exit code. For the shell's own codes (2, 126, 127) it adds the script
+// diagnosis, because the shell says "not found" even for a script that exists.
 static struct reason explain_exit(const struct processes_run *run, int32_t exit_code)
 {
     bool is_of_shell = exit_code == 2 || exit_code == 126 || exit_code == 127;
-    return reason_make(REASON_EXIT, exit_code, is_of_shell ? run->flaw.packed : "");
+    return reason_make(REASON_EXIT, exit_code, is_of_shell ? run->script_error.packed : "");
 }
 
-// What the end means. Once it was asked to stop, its exit code says nothing about its work any more.
-static void judge(const struct processes_run *run, int status, struct frame *frame)
+// Sets the outcome and reason of a run from its wait status. A run that was asked to stop never counts as a
+// success.
+static void set_outcome(const struct processes_run *run, int status, struct frame *frame)
 {
     frame->exit_code = WIFEXITED(status) ? WEXITSTATUS(status) : -1;
     frame->signal = WIFSIGNALED(status) ? WTERMSIG(status) : 0;
-    bool good = run->cause == PROCESSES_BY_ITSELF && is_success(run, frame->exit_code);
+    bool good = run->cause == PROCESSES_NOT_STOPPED && is_success(run, frame->exit_code);
     frame->status = good ? LEDGER_OK : STATUS_OF[run->cause];
     if (frame->reason[0])
-        return; // it never began, and this says why
+        return; // the command never started, and the reason is already set
     struct reason reason = {0};
     if (frame->status == LEDGER_TIMEOUT)
         reason = reason_make(run->state == PROCESSES_KILLED ? REASON_TIME_LIMIT_KILLED : REASON_TIME_LIMIT);
@@ -371,7 +373,7 @@ static uint64_t milliseconds(struct timeval time)
     return (uint64_t)time.tv_sec * 1000 + (uint64_t)time.tv_usec / 1000;
 }
 
-void processes_account(struct processes_run *run, const struct rusage *usage)
+void processes_add_usage(struct processes_run *run, const struct rusage *usage)
 {
     run->frame.user_ms += milliseconds(usage->ru_utime);
     run->frame.system_ms += milliseconds(usage->ru_stime);
@@ -383,30 +385,30 @@ void processes_end(struct processes *processes, struct processes_run *run, const
 {
     run->frame.kind = FRAME_ENDED;
     run->frame.ended_ms = end->wall_ms;
-    if (processes_is_keeping(run))
+    if (processes_keeps_background(run))
         thaw(processes, run, end->now_ms);
     end_frozen_time(run, end->now_ms);
-    processes_account(run, &end->usage);
-    judge(run, end->status, &run->frame);
-    cage_report(&run->cage, &processes->house, &run->frame);
-    if (processes_is_keeping(run))
-        cage_release(&run->cage, &processes->house);
-    cage_deinit(&run->cage, &processes->house);
-    move(run, PROCESSES_ENDED);
+    processes_add_usage(run, &end->usage);
+    set_outcome(run, end->status, &run->frame);
+    cage_report(&run->limits, &processes->shared, &run->frame);
+    if (processes_keeps_background(run))
+        cage_release(&run->limits, &processes->shared);
+    cage_deinit(&run->limits, &processes->shared);
+    set_state(run, PROCESSES_ENDED);
     remove_live(processes, run);
     remove_pid(processes, run);
     run->pid = 0;
 }
 
 void processes_not_started(struct processes *processes, struct processes_run *run,
-                           const struct starters_done *done, int64_t wall_ms)
+                           const struct starters_result *done, int64_t wall_ms)
 {
     run->starting = NULL;
     run->frame.kind = FRAME_ENDED;
     run->frame.ended_ms = wall_ms;
     run->frame.status = STATUS_OF[run->cause];
     reason_copy(run->frame.reason, sizeof run->frame.reason, done->reason.packed);
-    cage_deinit(&run->cage, &processes->house);
-    move(run, PROCESSES_ENDED);
+    cage_deinit(&run->limits, &processes->shared);
+    set_state(run, PROCESSES_ENDED);
     remove_live(processes, run);
 }

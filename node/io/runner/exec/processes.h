@@ -1,22 +1,22 @@
-// processes.h - the runs whose commands this machine started and whose ends are not stored yet.
+// processes.h - table of the runs that this runner started and whose results are not yet stored.
 //
-//                TERM asked, or the time limit           grace is over, or KILL asked
-//   RUNNING ------------------------------> STOPPING ------------------------------> KILLED
-//      |                                       |                                        |
-//      +------------------ the command ends ---+----------------------------------------+
-//                                              v
-//                                            ENDED ----- acknowledged ----> (gone)
+//                TERM, or time limit reached             grace period over, or KILL
+//     RUNNING ------------------------------> STOPPING ------------------------------> KILLED
+//        |                                       |                                        |
+//        +------------------ the command ends ---+----------------------------------------+
+//                                                v
+//                                              ENDED ----- acknowledged ----> (removed)
 //
-// A run is RUNNING from the moment it is handed to those who start commands (starters.h). Until its command
-// runs it hears no TERM, and KILL ends it where it waits.
+// A run is RUNNING as soon as it is queued for a spawn thread (starters.h). Until its command has started,
+// TERM is not delivered and KILL aborts the spawn.
 //
-// Only a RUNNING one is frozen (cage.h), from STOP, or from when it has a process, until CONTINUE, TERM or
-// KILL. Its time limit stands still meanwhile.
+// Only a RUNNING run can be frozen (cage.h): from STOP, or from when it has a process, until CONTINUE, TERM
+// or KILL. Its time limit is paused meanwhile.
 //
-// Read ends of the pipes are kept here until the end is acknowledged, so that a new network process
-// gets them again, with all in them that is not on disk yet. Those of a command that said nothing are closed
-// at its end: each descriptor makes the next start slower, because the kernel copies them all. A run's time
-// is measured with the monotonic clock; its instants are wall times.
+// The read ends of the output pipes stay open until the result is acknowledged, so that a restarted network
+// process can read the output that is not yet on disk. Pipes of a command without output are closed when it
+// exits, because every open descriptor slows down the next spawn. Durations use the monotonic clock;
+// timestamps are wall times.
 #ifndef NODE_IO_RUNNER_EXEC_PROCESSES_H
 #define NODE_IO_RUNNER_EXEC_PROCESSES_H
 
@@ -29,9 +29,9 @@
 #include "proto/number_list.h"
 
 enum {
-    PROCESSES_TELL_AGAIN_MS = 10000,
+    PROCESSES_RESEND_MS = 10000,
     PROCESSES_SLOT_COUNT = 256,
-    PROCESSES_TAKE_BYTES_MAX = 1024 * 1024, // out of a pipe at once: more than the kernel lets one hold
+    PROCESSES_DRAIN_MAX = 1024 * 1024, // most bytes drained at once; exceeds the capacity of a pipe
 };
 
 enum processes_state {
@@ -41,8 +41,8 @@ enum processes_state {
     PROCESSES_ENDED,
 };
 
-enum processes_cause { // why it is being stopped
-    PROCESSES_BY_ITSELF,
+enum processes_cause { // why a run is being stopped
+    PROCESSES_NOT_STOPPED,
     PROCESSES_TIME_LIMIT,
     PROCESSES_CANCELLED,
     PROCESSES_SHUTDOWN,
@@ -50,75 +50,81 @@ enum processes_cause { // why it is being stopped
 
 struct processes_run {
     struct run_id id;
-    struct hash job; // check.h: runs of one job are counted
+    struct hash job; // job_hash of struct check; key for counting a job's runs
     enum processes_state state;
     enum processes_cause cause;
-    struct starters_item *starting; // borrowed; NULL once its command runs
-    bool is_told;                   // the network process knows that it is being started
-    pid_t pid;                      // 0 until then, and in ENDED
-    int output, errors;             // owned; -1: a run of an earlier runner
-    struct lifeline lifeline;       // owned; none in ENDED
-    uint64_t taken[2];              // bytes that were taken out of them
+    struct starters_item *starting; // borrowed; the pending spawn, or NULL once the command runs
+    bool is_reported;               // the network process was notified that the run is starting
+    pid_t pid;                      // 0 before the command starts and after it ends
+    int output, errors;             // owned pipe ends; -1 for a run of an earlier runner
+    struct lifeline parent_death;   // owned; closed once the run has ended
+    uint64_t consumed[2];           // bytes consumed from the stdout and stderr pipes
     uint64_t grace_ms;
-    uint64_t deadline_ms;   // RUNNING: of the time limit; STOPPING: of the grace. Monotonic
-    uint64_t told_ms;       // ENDED: when it was last told; before: when it was handed over. Monotonic
+    uint64_t deadline_ms;   // monotonic end of the time limit (RUNNING) or grace period (STOPPING)
+    uint64_t reported_ms;   // monotonic time of the last report (ENDED), or else of queueing the spawn
     struct frame frame;     // STARTED, then ENDED
-    struct cage cage;       // owned
-    bool has_success_codes; // else 0 is the only one
+    struct cage limits;     // owned
+    bool has_success_codes; // if false, only exit code 0 is a success
     struct number_list success_codes;
-    bool keeps_background; // background.h
-    struct reason flaw;    // of the script that its shell line begins with; "": none was seen
-    // Of processes.c:
-    bool is_frozen;        // or will be as soon as it has a process
+    bool keeps_background;      // the job has `background: keep` (background.h)
+    struct reason script_error; // defect of the script that the shell command starts with, or empty
+    // Private to processes.c:
+    bool is_frozen;        // frozen, or to be frozen as soon as it has a process
     uint64_t frozen_at_ms; // monotonic
     struct processes_run *next_by_id, *next_by_pid, *next_by_job;
-    size_t place; // in items
+    size_t index; // index in `items`
 };
 
 struct processes {
     struct processes_run **items; // owned
     size_t count, capacity;
-    size_t live_count;       // not ENDED
-    uint64_t look_at_ms;     // monotonic: no time limit or grace is over before
-    struct cage_house house; // opened by whoever wants cgroups
-    // Chains, for thousands may be open: by the first byte of the id, the low bits of the pid (live ones) and
-    // the first byte of the job (live ones).
+    size_t live_count;         // number of runs that have not ended
+    uint64_t next_check_ms;    // monotonic time before which no time limit or grace period expires
+    struct cage_shared shared; // cgroup state; the caller opens it to enable cgroups
+    // Hash tables with chaining, keyed by the first byte of the run id, the low bits of the pid, and the
+    // first byte of the job hash. The last two hold only live runs.
     struct processes_run *by_id[PROCESSES_SLOT_COUNT], *by_pid[PROCESSES_SLOT_COUNT],
         *by_job[PROCESSES_SLOT_COUNT];
 };
 
-void processes_deinit(struct processes *processes); // closes pipes and house; safe on a zeroed one
+void processes_deinit(struct processes *processes); // closes pipes and cgroups; safe on a zeroed struct
 
 struct processes_run *processes_find(const struct processes *processes, const struct run_id *id);
 struct processes_run *processes_find_pid(const struct processes *processes, pid_t pid);
 size_t processes_count_live(const struct processes *processes, const struct hash *job);
 
-// A copy of `run` is kept; its descriptors are taken over.
+// Adds a copy of `run` to the table, takes ownership of its descriptors, and returns the copy.
 struct processes_run *processes_add(struct processes *processes, const struct processes_run *run);
-void processes_remove(struct processes *processes, struct processes_run *run); // acknowledged
-// Does what it leaves behind live on? Not of a run that was stopped.
-bool processes_is_keeping(const struct processes_run *run);
-// Closes its pipes if nothing ever came out of them and nobody can write any more.
+// Call once the result is acknowledged
+void processes_remove(struct processes *processes, struct processes_run *run);
+// Returns true if the run's background processes may outlive it. Always false for a run that was stopped.
+bool processes_keeps_background(const struct processes_run *run);
+// Closes the run's pipes if it produced no output and no writer remains. Returns true if they were closed.
 bool processes_close_silent(struct processes_run *run);
-// Takes out of its pipes what lies before `until`, of each, as far as it is there.
-void processes_take(struct processes_run *run, const uint64_t until[2]);
+// Discards data from the stdout and stderr pipes up to the stream offsets in `until`, as far as it is
+// available.
+void processes_consume(struct processes_run *run, const uint64_t until[2]);
 
-// TERM and KILL end it as `cause` unless it is being ended for another one already.
+// Sends a signal to a run. TERM and KILL record `cause`, unless the run is already being stopped for another
+// cause.
 void processes_signal(struct processes *processes, struct processes_run *run, enum frame_signal signal,
                       enum processes_cause cause, uint64_t now_ms);
-// Whoever had them frozen is gone.
+// Thaws all frozen runs. Called when the network process that froze them has exited.
 void processes_thaw_all(struct processes *processes, uint64_t now_ms);
-// Time limits and graces that are over.
+// Signals the runs whose time limit or grace period has expired.
 void processes_tick(struct processes *processes, uint64_t now_ms);
-uint64_t processes_deadline_ms(const struct processes *processes); // when there may be some; UINT64_MAX: none
+// Time of the next processes_tick, or UINT64_MAX
+uint64_t processes_deadline_ms(const struct processes *processes);
 
-// What starters.h says of it: its command runs, or was killed before it did. Else it ends as failed.
+// Record the outcome of a spawn (starters.h). processes_started is for a command that is running or was
+// killed before exec; processes_not_started ends the run as failed.
 void processes_started(struct processes *processes, struct processes_run *run,
-                       const struct starters_done *done, uint64_t now_ms);
+                       const struct starters_result *done, uint64_t now_ms);
 void processes_not_started(struct processes *processes, struct processes_run *run,
-                           const struct starters_done *done, int64_t wall_ms);
+                           const struct starters_result *done, int64_t wall_ms);
 
-// Its command was reaped with this wait status: becomes ENDED, its frame says how.
+// Wait status and resource usage of a reaped command. processes_end moves the run to ENDED and fills in its
+// frame.
 struct processes_end {
     int status;
     struct rusage usage;
@@ -126,7 +132,7 @@ struct processes_end {
     uint64_t now_ms;
 };
 void processes_end(struct processes *processes, struct processes_run *run, const struct processes_end *end);
-// Another process of it was reaped here, for its parent was gone: what that took counts too.
-void processes_account(struct processes_run *run, const struct rusage *usage);
+// Adds the resource usage of a reaped orphan process to its run.
+void processes_add_usage(struct processes_run *run, const struct rusage *usage);
 
 #endif

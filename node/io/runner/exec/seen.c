@@ -18,8 +18,8 @@ struct seen_key seen_key_of(const struct ledger_occurrence *occurrence)
         hash = hash_tagged("katydid-seen-order", bytes_of(occurrence->cause.b, sizeof occurrence->cause.b));
         memcpy(key.occurrence, hash.b, sizeof key.occurrence);
         uint16_t number = parts_place_of(&occurrence->target).number;
-        static_assert(PARTS_COUNT_MAX <= UINT8_MAX + 1, "a byte tells the parts apart");
-        if (number) // the first is what the order was before an edit gave the job parts
+        static_assert(PARTS_COUNT_MAX <= UINT8_MAX + 1, "a task number must fit in one byte");
+        if (number) // task 1 keeps the plain key, so that adding shards to a job cannot replay a request
             key.occurrence[0] ^= (uint8_t)(number - 1);
         key.due_ms = 0;
         return key;
@@ -34,7 +34,7 @@ struct seen_key seen_key_of(const struct ledger_occurrence *occurrence)
     hasher_add(&hasher, occurrence->target.b, sizeof occurrence->target.b);
     hash = hasher_finish(&hasher);
     memcpy(&key.series, hash.b, sizeof key.series);
-    key.series |= 1; // never the mark of an order
+    key.series |= 1; // 0 is reserved for manual runs
     return key;
 }
 
@@ -45,10 +45,10 @@ void seen_deinit(struct seen *seen)
     *seen = (struct seen){0};
 }
 
-// The slot of this key, or the empty one where it would go.
+// Returns the slot that holds `key`, or the empty slot where it would be inserted.
 static struct seen_entry *find_slot(const struct seen *seen, const struct seen_key *key)
 {
-    uint64_t start = bytes_load(key->occurrence, sizeof start); // a hash already
+    uint64_t start = bytes_load(key->occurrence, sizeof start); // the key is already a hash
     for (size_t i = (size_t)start & (seen->slot_count - 1);; i = (i + 1) & (seen->slot_count - 1)) {
         struct seen_entry *entry = &seen->slots[i];
         if (entry->attempt == 0 ||
@@ -99,7 +99,8 @@ void seen_add_watermark(struct seen *seen, uint64_t series, int64_t due_ms)
     *added = (struct seen_watermark){series, due_ms};
 }
 
-// Builds the slots anew. Nothing is found in them between emptying one and this.
+// Rehashes all entries into `slot_count` slots. Must be called after emptying a slot and before the next
+// lookup.
 static void rebuild(struct seen *seen, size_t slot_count)
 {
     struct seen old = *seen;
@@ -115,8 +116,8 @@ static void rebuild(struct seen *seen, size_t slot_count)
     free(old.slots);
 }
 
-// Empties its slot; it leaves a watermark.
-static void forget(struct seen *seen, struct seen_entry *entry)
+// Empties an entry's slot and raises the watermark of its series.
+static void evict(struct seen *seen, struct seen_entry *entry)
 {
     if (entry->attempt && entry->key.series)
         seen_add_watermark(seen, entry->key.series, entry->key.due_ms);
@@ -131,8 +132,9 @@ static int compare_series(const void *a, const void *b)
     return left->due_ms < right->due_ms ? -1 : left->due_ms > right->due_ms;
 }
 
-// The median due time of the trigger with the most entries; false when there are only orders.
-static bool find_crowd(const struct seen *seen, struct seen_watermark *ret_median)
+// Finds the series with the most entries and stores its median due time. Returns false if the table holds
+// only manual runs.
+static bool find_largest_series(const struct seen *seen, struct seen_watermark *ret_median)
 {
     AUTO_FREE struct seen_watermark *dues = base_alloc(seen->count + 1, sizeof *dues);
     size_t count = 0, best = 0, first = 0;
@@ -163,14 +165,14 @@ size_t seen_count_since(const struct seen *seen, uint64_t series, int64_t after_
 
 bool seen_add(struct seen *seen, const struct seen_key *key, uint16_t attempt, int64_t at_ms)
 {
-    struct seen_watermark crowd;
+    struct seen_watermark median;
     assert(attempt > 0);
     if (seen->count >= SEEN_COUNT_MAX && seen_attempt(seen, key) == 0) {
-        if (!find_crowd(seen, &crowd))
+        if (!find_largest_series(seen, &median))
             return false;
         for (size_t i = 0; i < seen->slot_count; i++)
-            if (seen->slots[i].key.series == crowd.series && seen->slots[i].key.due_ms <= crowd.due_ms)
-                forget(seen, &seen->slots[i]);
+            if (seen->slots[i].key.series == median.series && seen->slots[i].key.due_ms <= median.due_ms)
+                evict(seen, &seen->slots[i]);
         rebuild(seen, seen->slot_count);
     }
     if (seen->count * 4 >= seen->slot_count * 3)
@@ -182,7 +184,7 @@ bool seen_add(struct seen *seen, const struct seen_key *key, uint16_t attempt, i
     return true;
 }
 
-// The oldest time that is among the newest SEEN_COUNT_KEPT.
+// Returns the start time of the oldest of the newest SEEN_COUNT_KEPT entries.
 static int64_t kept_since(const struct seen *seen)
 {
     AUTO_FREE int64_t *times = base_alloc(seen->count + 1, sizeof *times);
@@ -200,7 +202,7 @@ void seen_forget_ahead(struct seen *seen, int64_t now_ms)
         seen->watermarks[i].due_ms = MIN_OF(seen->watermarks[i].due_ms, now_ms);
     for (size_t i = 0; i < seen->slot_count; i++)
         if (seen->slots[i].key.series && seen->slots[i].key.due_ms > now_ms)
-            seen->slots[i].attempt = 0; // without a watermark
+            seen->slots[i].attempt = 0; // remove without raising the watermark
     if (seen->slot_count)
         rebuild(seen, seen->slot_count);
 }
@@ -217,6 +219,6 @@ void seen_expire(struct seen *seen, int64_t now_ms)
     int64_t since = MIN_OF(now_ms - SEEN_AGE_MS, kept_since(seen));
     for (size_t i = 0; i < seen->slot_count; i++)
         if (seen->slots[i].at_ms < since)
-            forget(seen, &seen->slots[i]);
+            evict(seen, &seen->slots[i]);
     rebuild(seen, seen->slot_count);
 }

@@ -1,18 +1,18 @@
-// spawn.h - starts the command of a job: user, folder, environment, pipes, and then exec.
+// spawn.h - spawns a job's command: sets up user, working directory, environment and pipes, then calls exec.
 //
-// The child shares our memory until exec (clone with VM and VFORK), so a start costs the same however
-// much memory the runner has, and why an exec failed comes back through that memory. Between clone and
-// exec it makes system calls only. Order: session, cgroup, user and groups, death signal,
-// no_new_privs; only then, with the job's own rights, files; then every other descriptor is
-// closed, most of them without ever having been copied, so that a child that hangs holds nothing of ours;
-// then the folder, and at last the limits. Signals are blocked meanwhile, and default and unblocked in the
-// command.
+// The child shares our memory until exec (clone with CLONE_VM and CLONE_VFORK). The cost of a start is
+// therefore independent of the runner's size, and exec errors are returned through that memory. Between clone
+// and exec the child makes only system calls, in this order: session, cgroup, user and groups, parent-death
+// signal, no_new_privs; then, with the job's permissions, the standard files; then closing all other
+// descriptors (most are never copied), so that a hung child holds none of ours; then the working directory,
+// and finally the limits. Signals are blocked meanwhile; the command starts with them unblocked and at their
+// defaults.
 //
-// The calling thread waits for exec, which takes as long as folder and program take to answer. Where that
-// may be a stranger's file system, threads that may wait do it (starters.h).
+// The calling thread blocks until exec, which can hang on a slow file system. Commands on arbitrary paths are
+// therefore started by spawn threads (starters.h).
 //
-// The command leads its own session and process group, dies with the runner (lifeline.h), gains no
-// rights by setuid programs unless its job says so, dumps no core and has the usual 1,024 descriptors (soft).
+// The command leads its own session and process group, dies with the runner (lifeline.h), gains no privileges
+// from setuid programs unless the job allows it, dumps no core, and has a soft limit of 1,024 descriptors.
 #ifndef NODE_IO_RUNNER_EXEC_SPAWN_H
 #define NODE_IO_RUNNER_EXEC_SPAWN_H
 
@@ -26,67 +26,67 @@
 
 #define SPAWN_OWN_PROGRAM "/proc/self/fd/3"
 
-struct spawn_limits {     // zeroes: none
-    struct cgroup cgroup; // it begins there
+struct spawn_limits {     // a zero field means no limit
+    struct cgroup cgroup; // cgroup to start in
     uint64_t data_bytes;  // RLIMIT_DATA
     uint64_t task_count;  // RLIMIT_NPROC
-    uint32_t nice;        // at least
+    uint32_t nice;        // minimum nice value
     enum definition_ionice ionice;
-    bool may_gain;         // privileges: no no_new_privs
-    bool keeps_background; // background.h
-    const char *cpus;      // for proto/number_list.h; those of them that this machine has
+    bool may_gain;         // may gain privileges; no_new_privs is not set
+    bool keeps_background; // set the marker of background.h
+    const char *cpus;      // CPU affinity as a list (proto/number_list.h); absent CPUs are ignored
 };
 
 struct spawn_request {
-    char *const *argv;             // ends with NULL; argv[0] without a slash is looked for in `path`
-    char *const *environment;      // ends with NULL
-    const char *path;              // folders divided by ':'
-    const struct account *account; // switched to when we are root; must be ourselves otherwise
-    const char *directory;         // NULL: the account's home; a relative one starts there
-    struct bytes standard_input;   // no data: /dev/null
-    int input;                     // for spawn_start: a descriptor in place of that, borrowed; 0: none
-    bool gets_own_program;         // ours is open in it, as SPAWN_OWN_PROGRAM
+    char *const *argv;             // NULL-terminated; argv[0] without a slash is searched in `path`
+    char *const *environment;      // NULL-terminated
+    const char *path;              // directories separated by ':'
+    const struct account *account; // user to switch to; must be our own unless we are root
+    const char *directory;         // working directory, relative to the home; NULL for the home itself
+    struct bytes standard_input;   // data for stdin; if empty, stdin is /dev/null
+    int input;                     // spawn_start only: borrowed descriptor to use as stdin, or 0
+    bool gets_own_program;         // pass our own executable to the command as SPAWN_OWN_PROGRAM
     struct spawn_limits limits;
-    struct flaw_subject subject; // the child looks at it last of all; zeroes: at nothing
-    bool is_rehearsal;           // and then ends: nothing is executed
+    struct flaw_subject subject; // program that the child checks just before exec; zeroed for none
+    bool is_dry_run;             // dry run: exit after that check instead of calling exec
 };
 
-struct spawn_words {
-    // A sentence part, "exec: not found: X", where nothing runs; "" of a rehearsal that came to its end. Else
-    // what the process waited for, should it have been killed before exec.
+struct spawn_diagnosis {
+    // Why the start failed, such as "exec: not found: X", or empty after a successful dry run. After a
+    // successful start, what the child was last waiting for, in case it was killed before exec.
     struct reason reason;
-    struct reason
-        flaw; // of the subject: what keeps it from starting, or why a shell may fail at it; "": none
+    struct reason exec_problem; // problem found by the executable check, or empty
 };
 
-struct spawn_pipes { // close-on-exec: read end, non-blocking, and write end
+struct spawn_pipes { // each pipe is {non-blocking read end, write end}, close-on-exec
     int output[2];
     int errors[2];
-    struct lifeline lifeline; // borrowed; none: the command dies with the thread that starts it
+    struct lifeline parent_death; // borrowed; if zeroed, the command dies with the spawning thread
 };
 
 struct spawn_process {
     pid_t pid;
-    int output; // read ends, non-blocking, close-on-exec; the caller's to close
+    int output; // non-blocking, close-on-exec read ends; the caller closes them
     int errors;
 };
 
-bool spawn_open_pipes(struct spawn_pipes *ret_pipes) WARN_UNUSED; // false: errno says why
-bool spawn_open_silence(struct spawn_pipes *ret_pipes)
-    WARN_UNUSED; // the same, with write ends that nobody reads
+bool spawn_open_pipes(struct spawn_pipes *ret_pipes) WARN_UNUSED; // returns false and sets errno on failure
+bool spawn_open_null(struct spawn_pipes *ret_pipes)
+    WARN_UNUSED; // like spawn_open_pipes, but output goes to /dev/null
 void spawn_close_writers(const struct spawn_pipes *pipes);
 
-// Starts the command with the write ends as its output. `ret_pid` is set as soon as there is a process, which
-// another thread may read, and kill it where it hangs. False: nothing runs.
+// Starts the command with the pipes' write ends as its output. Sets `ret_pid` as soon as the process exists,
+// so that another thread can kill it if it hangs. Returns false if the command did not start.
 bool spawn_exec(const struct spawn_request *request, const struct spawn_pipes *pipes, pid_t *ret_pid,
-                struct spawn_words *ret_words) WARN_UNUSED;
+                struct spawn_diagnosis *ret_result) WARN_UNUSED;
 
-// Both, for who may wait. False: nothing is left open either.
+// Opens pipes and starts the command, blocking until exec. On failure returns false and leaves no descriptors
+// open.
 bool spawn_start(const struct spawn_request *request, struct spawn_process *ret_process,
                  struct reason *ret_reason) WARN_UNUSED;
 
-// Once at start: descriptors 0-2 exist, signals are at their defaults, SIGPIPE is ignored, and as many
-// descriptors as the system allows.
+// Call once at startup. Ensures that descriptors 0-2 are open, resets signals to their defaults, ignores
+// SIGPIPE, and raises the descriptor limit to its maximum.
 void spawn_prepare(void);
 
 #endif

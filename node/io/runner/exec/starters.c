@@ -12,19 +12,19 @@
 #include "node/io/worker.h"
 #include "proto/reason.h"
 
-enum { STACK_SIZE = 512 * 1024 }; // of which little is touched; sanitizers need the room
+enum { STACK_SIZE = 512 * 1024 }; // mostly untouched; the sanitizers need this much
 
 struct starters_item {
-    struct starters *starters;
+    struct starters *pool;
     struct starters_item *next;
-    struct arena arena;           // of the request
-    struct spawn_request request; // of which nothing is borrowed
+    struct arena arena;           // holds the copied request
+    struct spawn_request request; // deep copy of the caller's request
     struct account account;
     struct spawn_pipes pipes;
-    bool is_given_up;
-    bool is_awaited; // somebody asked, and comes back when it is done
-    pid_t pid;       // 0: there is no process yet. Written by the kernel while other threads look
-    struct starters_done done;
+    bool is_cancelled;
+    bool is_awaited; // signal `ready` when this start finishes
+    pid_t pid;       // 0 until the process exists; the kernel writes it while other threads read it
+    struct starters_result done;
 };
 
 struct starters_list {
@@ -35,12 +35,12 @@ struct starters {
     struct worker worker; // its mutex guards the members below
     struct starters_list waiting, busy, done;
     size_t waiting_count, idle_count;
-    uint64_t taken_ms;          // when a thread last took something, or was made
-    int null;                   // /dev/null, and again as each of `low` while it is not in use
-    int low[STARTERS_COUNT][2]; // where the first threads put a command's pipes; owned
-    size_t low_count;           // that no thread has
+    uint64_t progress_ms;       // when a thread last picked up a request or was created
+    int null;                   // /dev/null; also duplicated onto unused `low` descriptors to reserve them
+    int low[STARTERS_COUNT][2]; // owned; low descriptor numbers reserved for each initial thread's pipes
+    size_t low_count;           // number of `low` pairs not yet assigned to a thread
     bool is_closing;
-    bool is_ready; // `ready` was written
+    bool is_ready; // the `ready` eventfd has been signaled
     int ready;
 };
 
@@ -59,7 +59,7 @@ static void add_last(struct starters_list *list, struct starters_item *item)
     list->end = &item->next;
 }
 
-static void take_out(struct starters_list *list, const struct starters_item *item)
+static void remove_item(struct starters_list *list, const struct starters_item *item)
 {
     struct starters_item **link = &list->first;
     while (*link != item)
@@ -73,16 +73,16 @@ static void take_out(struct starters_list *list, const struct starters_item *ite
 
 static void start_command(struct starters_item *item)
 {
-    struct starters_done *done = &item->done;
-    struct spawn_words words;
-    done->is_started = spawn_exec(&item->request, &item->pipes, &item->pid, &words);
-    done->reason = words.reason;
-    done->flaw = words.flaw;
+    struct starters_result *done = &item->done;
+    struct spawn_diagnosis result;
+    done->is_started = spawn_exec(&item->request, &item->pipes, &item->pid, &result);
+    done->reason = result.reason;
+    done->exec_problem = result.exec_problem;
     done->pid = done->is_started ? item->pid : 0;
 }
 
-// The child gets a copy of each descriptor up to the last one it needs (spawn.c). Thousands may be open here,
-// so those for the command are given low numbers first. NULL: they stay where they are.
+// Moves the pipes' write ends to the reserved low descriptors, because the child copies every descriptor up
+// to the highest it needs (spawn.c) and thousands may be open. Does nothing if `low` is NULL.
 static void lower_pipes(struct spawn_pipes *pipes, const int *low)
 {
     if (!low || dup3(pipes->output[1], low[0], O_CLOEXEC) < 0 ||
@@ -93,8 +93,8 @@ static void lower_pipes(struct spawn_pipes *pipes, const int *low)
     pipes->errors[1] = low[1];
 }
 
-// Closes the write ends; low numbers stay taken.
-static void let_go(const struct starters *starters, const struct spawn_pipes *pipes, const int *low)
+// Closes the write ends, and reserves the low descriptors again with /dev/null.
+static void release_pipes(const struct starters *starters, const struct spawn_pipes *pipes, const int *low)
 {
     if (!low || pipes->output[1] != low[0])
         spawn_close_writers(pipes);
@@ -102,8 +102,8 @@ static void let_go(const struct starters *starters, const struct spawn_pipes *pi
         (void)dup3(starters->null, low[i], O_CLOEXEC);
 }
 
-// The mutex is held.
-static void tell(struct starters *starters)
+// Makes the `ready` descriptor readable. The mutex must be locked.
+static void signal_ready(struct starters *starters)
 {
     const uint64_t one = 1;
     if (!starters->is_ready)
@@ -111,7 +111,7 @@ static void tell(struct starters *starters)
     starters->is_ready = true;
 }
 
-static void *serve(void *argument)
+static void *spawn_thread(void *argument)
 {
     struct starters *starters = argument;
     pthread_mutex_lock(&starters->worker.mutex);
@@ -124,30 +124,30 @@ static void *serve(void *argument)
         if (starters->is_closing)
             break;
         struct starters_item *item = starters->waiting.first;
-        take_out(&starters->waiting, item);
+        remove_item(&starters->waiting, item);
         starters->waiting_count--;
         add_last(&starters->busy, item);
-        starters->taken_ms = clock_now_ms();
-        bool is_wanted = !item->is_given_up;
+        starters->progress_ms = clock_now_ms();
+        bool is_wanted = !item->is_cancelled;
         pthread_mutex_unlock(&starters->worker.mutex);
         lower_pipes(&item->pipes, low);
         if (is_wanted)
             start_command(item);
         else
             item->done.reason = reason_make(REASON_STOPPED_BEFORE_START);
-        let_go(starters, &item->pipes, low);
+        release_pipes(starters, &item->pipes, low);
         pthread_mutex_lock(&starters->worker.mutex);
-        take_out(&starters->busy, item);
+        remove_item(&starters->busy, item);
         add_last(&starters->done, item);
         if (item->is_awaited || !item->done.is_started)
-            tell(starters);
+            signal_ready(starters);
     }
     pthread_cond_broadcast(&starters->worker.change);
     (void)worker_release(&starters->worker); // never the last reference: see starters_close
     return NULL;
 }
 
-// The mutex must be locked, here and in add_thread.
+// Returns the number of threads. The mutex must be locked, here and in add_thread.
 static size_t thread_count(const struct starters *starters)
 {
     return starters->worker.reference_count - 1;
@@ -155,8 +155,8 @@ static size_t thread_count(const struct starters *starters)
 
 static int add_thread(struct starters *starters)
 {
-    starters->taken_ms = clock_now_ms();
-    return worker_start(&starters->worker, serve, starters, STACK_SIZE);
+    starters->progress_ms = clock_now_ms();
+    return worker_start(&starters->worker, spawn_thread, starters, STACK_SIZE);
 }
 
 static int open_low(struct starters *starters)
@@ -218,7 +218,8 @@ void starters_close(struct starters *starters)
     pthread_cond_broadcast(&starters->worker.change);
     while (thread_count(starters) && !starters->busy.first)
         pthread_cond_wait(&starters->worker.change, &starters->worker.mutex);
-    if (thread_count(starters)) { // one is blocked on a file system: leak the state, the process is exiting
+    // A thread is blocked on a file system; leak the state, since the process is exiting
+    if (thread_count(starters)) {
         pthread_mutex_unlock(&starters->worker.mutex);
         return;
     }
@@ -235,17 +236,17 @@ int starters_ready(const struct starters *starters)
     return starters->ready;
 }
 
-// --- what the runner asks for ------------------------------------------------
+// --- calls from the runner ---
 
 static char *const *copy_list(struct arena *arena, char *const *list)
 {
     size_t count = 0;
     while (list[count])
         count++;
-    const char **copy = arena_take(arena, count + 1, sizeof *copy);
+    const char **copy = arena_alloc(arena, count + 1, sizeof *copy);
     for (size_t i = 0; i < count; i++)
         copy[i] = arena_text(arena, bytes_of_text(list[i]));
-    return (char *const *)(uintptr_t)copy; // exec changes none of them
+    return (char *const *)(uintptr_t)copy; // exec does not modify the strings
 }
 
 static void copy_request(struct starters_item *item, const struct spawn_request *request)
@@ -255,8 +256,8 @@ static void copy_request(struct starters_item *item, const struct spawn_request 
     struct bytes input = request->standard_input;
     arena->ceiling = SIZE_MAX;
     item->account = *account;
-    item->account.groups = arena_take(arena, account->group_count + 1, sizeof *account->groups);
-    if (account->group_count) // a user that is only a number has none
+    item->account.groups = arena_alloc(arena, account->group_count + 1, sizeof *account->groups);
+    if (account->group_count) // a user without a passwd entry has no groups
         memcpy(item->account.groups, account->groups, account->group_count * sizeof *account->groups);
     item->request = (struct spawn_request){
         .argv = copy_list(arena, request->argv),
@@ -266,12 +267,12 @@ static void copy_request(struct starters_item *item, const struct spawn_request 
         .directory = request->directory ? arena_text(arena, bytes_of_text(request->directory)) : NULL,
         .limits = request->limits,
         .subject = request->subject,
-        .is_rehearsal = request->is_rehearsal,
+        .is_dry_run = request->is_dry_run,
         .gets_own_program = request->gets_own_program};
     if (request->limits.cpus)
         item->request.limits.cpus = arena_text(arena, bytes_of_text(request->limits.cpus));
     if (input.size) {
-        uint8_t *copy = arena_take(arena, input.size, 1);
+        uint8_t *copy = arena_alloc(arena, input.size, 1);
         memcpy(copy, input.data, input.size);
         item->request.standard_input = bytes_of(copy, input.size);
     }
@@ -284,23 +285,23 @@ struct starters_item *starters_add(struct starters *starters, const struct run_i
     copy_request(item, request);
     item->pipes = *pipes;
     item->done.run = *run;
-    item->starters = starters;
+    item->pool = starters;
     pthread_mutex_lock(&starters->worker.mutex);
     add_last(&starters->waiting, item);
     if (++starters->waiting_count > starters->idle_count && thread_count(starters) < STARTERS_COUNT)
-        (void)add_thread(starters); // else those there are do it
+        (void)add_thread(starters); // on failure the existing threads handle the request
     pthread_cond_signal(&starters->worker.change);
     pthread_mutex_unlock(&starters->worker.mutex);
     return item;
 }
 
-bool starters_take(struct starters *starters, struct starters_done *ret_done)
+bool starters_pop(struct starters *starters, struct starters_result *ret_done)
 {
     uint64_t count;
     pthread_mutex_lock(&starters->worker.mutex);
     struct starters_item *item = starters->done.first;
     if (item)
-        take_out(&starters->done, item);
+        remove_item(&starters->done, item);
     else if (starters->is_ready)
         starters->is_ready = read(starters->ready, &count, sizeof count) < 0;
     pthread_mutex_unlock(&starters->worker.mutex);
@@ -317,12 +318,13 @@ static pid_t pid_of(const struct starters_item *item)
     return __atomic_load_n(&item->pid, __ATOMIC_ACQUIRE);
 }
 
-void starters_give_up(struct starters_item *item)
+void starters_cancel(struct starters_item *item)
 {
-    struct starters *starters = item->starters;
+    struct starters *starters = item->pool;
     pthread_mutex_lock(&starters->worker.mutex);
-    item->is_given_up = true;
-    // Not reaped: only who takes it from `done` lets that happen, or its thread at its end.
+    item->is_cancelled = true;
+    // The pid is still valid: the child is reaped only after its item is popped, or by its own thread after
+    // clearing the pid.
     if (pid_of(item) > 0)
         kill(pid_of(item), SIGKILL);
     pthread_mutex_unlock(&starters->worker.mutex);
@@ -330,11 +332,11 @@ void starters_give_up(struct starters_item *item)
 
 void starters_await(struct starters_item *item)
 {
-    struct starters *starters = item->starters;
+    struct starters *starters = item->pool;
     pthread_mutex_lock(&starters->worker.mutex);
     item->is_awaited = true;
-    if (starters->done.first) // it may be among them
-        tell(starters);
+    if (starters->done.first) // the item may already have finished
+        signal_ready(starters);
     pthread_mutex_unlock(&starters->worker.mutex);
 }
 
@@ -354,7 +356,7 @@ bool starters_has(struct starters *starters, pid_t pid)
     if (item)
         item->is_awaited = true;
     if (is_done)
-        tell(starters);
+        signal_ready(starters);
     pthread_mutex_unlock(&starters->worker.mutex);
     return item || is_done;
 }
@@ -364,7 +366,7 @@ void starters_tick(struct starters *starters, uint64_t now_ms)
     if (now_ms < starters_deadline_ms(starters))
         return;
     pthread_mutex_lock(&starters->worker.mutex);
-    (void)add_thread(starters); // when it fails, again after STARTERS_STUCK_MS
+    (void)add_thread(starters); // on failure, retried after STARTERS_STUCK_MS
     pthread_mutex_unlock(&starters->worker.mutex);
 }
 
@@ -372,7 +374,7 @@ uint64_t starters_deadline_ms(struct starters *starters)
 {
     pthread_mutex_lock(&starters->worker.mutex);
     bool is_stuck = starters->waiting.first && !starters->idle_count;
-    uint64_t deadline_ms = is_stuck ? starters->taken_ms + STARTERS_STUCK_MS : UINT64_MAX;
+    uint64_t deadline_ms = is_stuck ? starters->progress_ms + STARTERS_STUCK_MS : UINT64_MAX;
     pthread_mutex_unlock(&starters->worker.mutex);
     return deadline_ms;
 }

@@ -1,14 +1,14 @@
-// starters.h - threads that start commands, so that a start that hangs holds up nobody else.
+// starters.h - thread pool that spawns commands, so that one hung start does not block the runner.
 //
-// Until exec a start waits for whatever holds its folder and its program, and a server that is gone may
-// never answer. Whoever starts a command is held as long (spawn.h): here that is a thread, not the runner.
+// Until exec, a start waits for the file systems of its working directory and program, and an unreachable
+// server may never answer. The spawning thread is blocked for as long (spawn.h).
 //
-//   starters_add --> waiting --> in a thread's hands --> done --> starters_take
+//     starters_add --> waiting --> busy in a thread --> done --> starters_pop
 //
-// STARTERS_COUNT threads share the work, because several starts at once are faster than one after another.
-// When something waits and none of them has taken anything for STARTERS_STUCK_MS, one more is made, so there
-// are never more than commands being started. No thread ends before the runner does: the kernel ends a
-// command that has no lifeline with the thread that started it.
+// STARTERS_COUNT threads share the work, because parallel starts are faster. If a request is waiting and no
+// thread has picked one up for STARTERS_STUCK_MS, another thread is added, so there are never more threads
+// than pending starts. Threads never exit before the runner, because a command without a parent-death pipe is
+// killed when its spawning thread exits.
 #ifndef NODE_IO_RUNNER_EXEC_STARTERS_H
 #define NODE_IO_RUNNER_EXEC_STARTERS_H
 
@@ -22,33 +22,35 @@ enum {
 
 struct starters_item;
 
-struct starters_done {
+struct starters_result {
     struct run_id run;
     bool is_started;
-    pid_t pid;            // when it is
-    struct reason reason; // when not: why; else what it waited for, should it have been killed before exec
-    struct reason flaw;   // as in struct spawn_words
+    pid_t pid;            // valid if is_started
+    struct reason reason; // why the start failed, or what the child waited for if it was killed before exec
+    struct reason exec_problem; // problem found by the executable check, or empty
 };
 
-struct starters; // lives as long as its threads
+struct starters; // opaque; stays allocated while any of its threads runs
 
-struct starters *starters_open(void);           // NULL: errno says why
-void starters_close(struct starters *starters); // what is being started stays as it is
-// A descriptor: readable when a command did not start, or somebody asked for it before it was done. That
-// others run is found with whatever the runner wakes up for next: waking it for each would cost as much as a
-// start.
+struct starters *starters_open(void);           // returns NULL and sets errno on failure
+void starters_close(struct starters *starters); // does not interrupt starts in progress
+// Returns a descriptor that becomes readable when a start fails or an awaited start finishes. Other
+// successful starts are collected at the runner's next wakeup, because a wakeup for each would cost as much
+// as the start.
 int starters_ready(const struct starters *starters);
 
-// Copies the request. The write ends of `process` are closed when the command has them, or never will.
+// Queues a copy of the request. The write ends of `pipes` are closed once the start has succeeded or failed.
 struct starters_item *starters_add(struct starters *starters, const struct run_id *run,
                                    const struct spawn_request *request, const struct spawn_pipes *pipes);
-// False: nothing more is done. Ends `item` of starters_add.
-bool starters_take(struct starters *starters, struct starters_done *ret_done) WARN_UNUSED;
-// It shall not start, or is killed where it hangs. It is done as soon as the kernel lets go of it.
-void starters_give_up(struct starters_item *item);
-// `ready` shall say when it is done.
+// Pops one finished start and frees the item that starters_add returned. Returns false if there is none.
+bool starters_pop(struct starters *starters, struct starters_result *ret_done) WARN_UNUSED;
+// Cancels a start, killing the child if it already exists. The item finishes as soon as the kernel releases
+// the child.
+void starters_cancel(struct starters_item *item);
+// Makes the starters_ready descriptor readable when this start finishes.
 void starters_await(struct starters_item *item);
-// Is this process being started? Then it is not to be reaped yet.
+// Returns true if `pid` belongs to a start that has not been collected yet. Such a process must not be
+// reaped.
 bool starters_has(struct starters *starters, pid_t pid);
 
 void starters_tick(struct starters *starters, uint64_t now_ms);

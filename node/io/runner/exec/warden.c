@@ -8,15 +8,15 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-enum { PIPE_SIZE = 1024 * 1024 }; // the runner does not wait for it: room for 65,536 words
+enum { PIPE_SIZE = 1024 * 1024 }; // holds 65,536 messages, because the runner's writes do not block
 
-struct word {
-    uint64_t born_ticks;
+struct report {
+    uint64_t start_ticks;
     int32_t pid;
     int32_t is_stopped;
 };
 
-// Whoever waits for the end of a pipe, or for the lock of the directory, must not wait for us.
+// Closes all descriptors except `input`, so that this process holds no other pipe or the directory lock open.
 static void keep_only(int input)
 {
     dup2(input, STDIN_FILENO);
@@ -25,28 +25,28 @@ static void keep_only(int input)
             close((int)fd);
 }
 
-static void note(struct descendants_list *stopped, const struct word *word)
+static void apply_report(struct descendants_list *stopped, const struct report *report)
 {
     for (size_t i = stopped->count; i-- > 0;)
-        if (stopped->items[i].pid == word->pid)
+        if (stopped->items[i].pid == report->pid)
             stopped->items[i] = stopped->items[--stopped->count];
-    if (word->is_stopped)
+    if (report->is_stopped)
         *APPEND(stopped->items, stopped->count, stopped->capacity) =
-            (struct descendants_process){.pid = word->pid, .born_ticks = word->born_ticks};
+            (struct descendants_process){.pid = report->pid, .start_ticks = report->start_ticks};
 }
 
-static _Noreturn void watch(int input, const struct cgroup_tree *tree)
+static _Noreturn void cleanup_main(int input, const struct cgroup_tree *tree)
 {
     struct descendants_list stopped = {0};
-    struct word word;
+    struct report report;
     sigset_t all;
     sigfillset(&all);
     sigprocmask(SIG_SETMASK, &all, NULL);
     keep_only(input);
     setsid();
     prctl(PR_SET_NAME, "katydid-warden", 0, 0, 0);
-    while (read(STDIN_FILENO, &word, sizeof word) == sizeof word)
-        note(&stopped, &word);
+    while (read(STDIN_FILENO, &report, sizeof report) == sizeof report)
+        apply_report(&stopped, &report);
     for (size_t i = 0; i < stopped.count; i++)
         descendants_signal(&stopped.items[i], SIGKILL);
     cgroup_abandon(tree);
@@ -60,7 +60,7 @@ void warden_open(struct warden *warden, const struct cgroup_tree *tree)
         return;
     pid_t pid = fork();
     if (pid == 0)
-        watch(ends[0], tree);
+        cleanup_main(ends[0], tree);
     close(ends[0]);
     if (pid < 0) {
         close(ends[1]);
@@ -96,16 +96,16 @@ void warden_close(struct warden *warden)
     pid_t pid = warden->pid;
     if (!pid)
         return;
-    (void)!write(warden->pipe, "", 1); // less than a word: a start that hangs may still hold the pipe
+    (void)!write(warden->pipe, "", 1); // a short message means EOF; a hung start may still hold the pipe open
     warden_ended(warden, pid);
     kill(pid, SIGCONT);
     while (waitpid(pid, NULL, 0) < 0 && errno == EINTR)
         continue;
 }
 
-void warden_tell(const struct warden *warden, const struct descendants_process *process, bool is_stopped)
+void warden_track(const struct warden *warden, const struct descendants_process *process, bool is_stopped)
 {
-    const struct word word = {process->born_ticks, process->pid, is_stopped};
+    const struct report report = {process->start_ticks, process->pid, is_stopped};
     if (warden->pid)
-        (void)!write(warden->pipe, &word, sizeof word);
+        (void)!write(warden->pipe, &report, sizeof report);
 }

@@ -1,9 +1,9 @@
-// warden.h - a process that outlives the runner by a moment, so that nothing stays frozen.
+// warden.h - cleanup process that briefly outlives the runner, so that no process stays frozen.
 //
-// The kernel ends a command with the runner, but not the children of that command. Those that run are found
-// by the next runner; frozen ones would hold their locks and their memory until somebody starts one. The
-// warden waits for the end of a pipe from the runner, then kills all in the cgroups of runs and all it was
-// told are stopped. An agent that never freezes or limits anything needs none.
+// The kernel kills a command when the runner dies, but not the command's children. The next runner finds
+// those, but until it starts, frozen ones would keep their locks and memory. The cleanup process waits for
+// EOF on a pipe from the runner, then kills everything in the run cgroups and every process reported as
+// stopped. It is started only when a run is first frozen or limited.
 #ifndef NODE_IO_RUNNER_EXEC_WARDEN_H
 #define NODE_IO_RUNNER_EXEC_WARDEN_H
 
@@ -11,17 +11,17 @@
 #include "node/io/runner/exec/descendants.h"
 
 struct warden {
-    pid_t pid; // 0: there is none
+    pid_t pid; // 0 if not running
     int pipe;
 };
 
-// Unless there is one. When none can be had, the next runner does its work.
+// Starts the cleanup process unless it is running. If that fails, the next runner cleans up instead.
 void warden_open(struct warden *warden, const struct cgroup_tree *tree);
-// One that an earlier program of this process made is replaced, and does not do its work.
+// After a hot upgrade, replaces the old executable's cleanup process without letting it clean up.
 void warden_renew(struct warden *warden, const struct cgroup_tree *tree);
-void warden_close(struct warden *warden);            // it does its work, and is waited for
-void warden_ended(struct warden *warden, pid_t pid); // this child was reaped, whoever it was
-// Before a process is stopped, and after it was continued.
-void warden_tell(const struct warden *warden, const struct descendants_process *process, bool is_stopped);
+void warden_close(struct warden *warden);            // triggers the cleanup and waits for it to finish
+void warden_ended(struct warden *warden, pid_t pid); // call for every reaped child
+// Reports a process to the cleanup process. Call before stopping it and after resuming it.
+void warden_track(const struct warden *warden, const struct descendants_process *process, bool is_stopped);
 
 #endif

@@ -29,7 +29,8 @@ void zone_files_deinit(struct zone_files *files)
     *files = (struct zone_files){0};
 }
 
-// Without zone data the link dangles, but may still name a zone.
+// Returns true if the local zone link is missing or names UTC. The link may dangle if no zone data is
+// installed.
 static bool local_is_utc(const char *local)
 {
     char name[FRAME_NAME_ROOM];
@@ -47,7 +48,7 @@ static void add_local(const struct zone_files *files, struct buffer *out)
         buffer_add(out, zone_utc_file().data, zone_utc_file().size);
 }
 
-// The version is in the first line of a large file.
+// Appends the start of tzdata.zi, whose first line holds the zone data version.
 static void read_version(const char *folder, struct buffer *out)
 {
     char path[PATH_MAX], line[64];
@@ -65,7 +66,7 @@ static void load(const struct zone_files *files, const char *name, struct buffer
         add_local(files, out);
 }
 
-// Looks at the file; true when its bytes are others than before. What cannot be read has no bytes.
+// Rereads a zone file and returns true if its contents changed. An unreadable file counts as empty.
 static bool refresh(const struct zone_files *files, struct zone_file *item)
 {
     struct buffer bytes = {0};
@@ -93,7 +94,7 @@ struct zone_file *zone_files_get(struct zone_files *files, const char *name)
     GROW(files->items, files->count + 1, files->capacity);
     struct zone_file *item = base_alloc(1, sizeof *item);
     strcpy(item->name, name);
-    (void)refresh(files, item); // new: nobody has seen other bytes
+    (void)refresh(files, item); // a new entry has no earlier contents to differ from
     files->items[files->count++] = item;
     return item;
 }

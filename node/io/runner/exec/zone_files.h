@@ -1,10 +1,10 @@
-// zone_files.h - reads the machine's time zones, for the runner's own checks and for the network process.
+// zone_files.h - loads time zone files, for the runner's own checks and for the network process.
 //
-// Only the runner reads zone files; both compute with the same bytes. "local" is /etc/localtime or
-// else /etc/TZ, a rule of POSIX is its own file, any other name a file below the zone folder, under this or
-// another name of the zone (zone_source.h). UTC is known without a file, and so is the local time of a
-// machine that never was told one. Files that were asked for are looked at again each minute, so an update of
-// the zone data is noticed without a restart. A name cannot leave the folder.
+// Only the runner reads zone files, so both processes compute with the same data. "local" is /etc/localtime,
+// or else /etc/TZ. A POSIX TZ rule needs no file. Any other name is a file in the zone directory, under that
+// name or an alias (zone_source.h), and cannot escape the directory. UTC needs no file, and is the local zone
+// of a machine that has none configured. Loaded files are reread every minute, so updated zone data takes
+// effect without a restart.
 #ifndef NODE_IO_RUNNER_EXEC_ZONE_FILES_H
 #define NODE_IO_RUNNER_EXEC_ZONE_FILES_H
 
@@ -18,9 +18,9 @@ enum {
 
 struct zone_file {
     char name[FRAME_NAME_ROOM];
-    struct buffer bytes; // owned; empty: there is none
-    struct zone *zone;   // owned; NULL: there is none, or it cannot be read
-    bool is_wanted;      // by the network process: send it again when it changes
+    struct buffer bytes; // owned file contents; empty if the file is missing
+    struct zone *zone;   // owned; NULL if the file is missing or invalid
+    bool is_wanted;      // the network process requested it, so resend it when it changes
     bool has_changed;
 };
 
@@ -34,15 +34,16 @@ struct zone_files {
 };
 
 void zone_files_init(struct zone_files *files);
-void zone_files_deinit(struct zone_files *files); // safe on a zeroed one
+void zone_files_deinit(struct zone_files *files); // safe on a zeroed struct
 
-// Reads it the first time. NULL: not a name, or ZONE_FILES_COUNT_MAX are known. A file that does not
-// exist is an item with no bytes. Valid until zone_files_deinit.
+// Returns the entry of a zone, loading it on first use; a missing file gives an entry without bytes. Returns
+// NULL if the name is invalid or the table is full. Valid until zone_files_deinit.
 struct zone_file *zone_files_get(struct zone_files *files, const char *name);
-// "UTC" needs no file. NULL: unknown here or unreadable. Valid until zone_files_check.
+// Returns the parsed zone, or NULL if it is unknown or unreadable. "UTC" needs no file. Valid until
+// zone_files_check.
 const struct zone *zone_files_zone(struct zone_files *files, const char *name);
 
-// Looks at every file again when a minute has passed. True when any changed: see has_changed.
+// Rereads all files, at most once a minute. Returns true if any entry has `has_changed` set.
 bool zone_files_check(struct zone_files *files, uint64_t now_ms);
 
 #endif

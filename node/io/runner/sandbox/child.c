@@ -26,14 +26,14 @@
 #endif
 
 static const bool ALLOWED[4][4] = {
-    // [from][to]
+    // Valid state transitions, indexed by [from][to].
     [CHILD_DOWN] = {[CHILD_STARTING] = true},
     [CHILD_STARTING] = {[CHILD_UP] = true, [CHILD_ENDING] = true},
     [CHILD_UP] = {[CHILD_ENDING] = true},
     [CHILD_ENDING] = {[CHILD_DOWN] = true},
 };
 
-static void move(struct child *child, enum child_state state)
+static void set_state(struct child *child, enum child_state state)
 {
     assert(ALLOWED[child->state][state]);
     child->state = state;
@@ -45,7 +45,7 @@ void child_init(struct child *child, const struct agent_dir *dir, int control)
         .dir = dir, .control = control, .link.fd = -1, .exit_status = -1, .retry_ms = CHILD_RETRY_MS_MIN};
 }
 
-bool child_can_talk(const struct child *child)
+bool child_is_connected(const struct child *child)
 {
     return child->state == CHILD_STARTING || child->state == CHILD_UP;
 }
@@ -54,43 +54,43 @@ void child_heard(struct child *child, uint64_t now_ms)
 {
     child->heard_ms = now_ms;
     if (child->state == CHILD_STARTING)
-        move(child, CHILD_UP);
+        set_state(child, CHILD_UP);
 }
 
-void child_forgive(struct child *child, uint64_t now_ms)
+void child_reset_watchdog(struct child *child, uint64_t now_ms)
 {
     child->heard_ms = now_ms;
 }
 
-void child_end(struct child *child, const char *why)
+void child_kill(struct child *child, const char *why)
 {
-    if (!child_can_talk(child))
+    if (!child_is_connected(child))
         return;
     if (!child->is_stopping)
-        notice_say(EFFECT_WARNING, "network process %ld: %s; ending it", (long)child->pid, why);
-    move(child, CHILD_ENDING);
+        notice_log(EFFECT_WARNING, "network process %ld: %s; killing it", (long)child->pid, why);
+    set_state(child, CHILD_ENDING);
     child->kill_at_ms = UINT64_MAX;
-    kill(child->pid, SIGKILL); // before its socket closes, so that it ends by this and not by itself
+    kill(child->pid, SIGKILL); // kill first, or the child would see the socket close and exit normally
     link_deinit(&child->link);
 }
 
 void child_closed(struct child *child, uint64_t now_ms)
 {
-    if (!child_can_talk(child))
+    if (!child_is_connected(child))
         return;
-    move(child, CHILD_ENDING);
+    set_state(child, CHILD_ENDING);
     link_deinit(&child->link);
     child->kill_at_ms = now_ms + CHILD_EXIT_MS;
 }
 
 void child_send_pipes(struct child *child, const struct frame *frame, int output, int errors)
 {
-    if (!child_can_talk(child))
+    if (!child_is_connected(child))
         return;
     const int pipes[LINK_DESCRIPTOR_COUNT_MAX] = {output, errors};
     int outcome = link_send(&child->link, frame, pipes, output >= 0 ? COUNT_OF(pipes) : 0);
     if (outcome == LINK_FULL)
-        child_end(child, "it does not read what it is told");
+        child_kill(child, "not reading its socket");
     else if (outcome != 0)
         child_closed(child, clock_now_ms());
 }
@@ -104,7 +104,7 @@ void child_stop(struct child *child, uint64_t now_ms)
 {
     child->is_stopping = true;
     child->stop_at_ms = now_ms + CHILD_STOP_MS;
-    if (child_can_talk(child))
+    if (child_is_connected(child))
         kill(child->pid, SIGTERM);
 }
 
@@ -114,20 +114,21 @@ void child_resume(struct child *child)
     child->retry_at_ms = 0;
 }
 
-static void say_end(const struct child *child, int status)
+static void log_exit(const struct child *child, int status)
 {
     if (WIFSIGNALED(status) && WTERMSIG(status) == SIGSYS)
-        notice_say(EFFECT_ERROR,
-                   "network process %ld tried a forbidden system call and was ended (%llu times so far): "
-                   "a bug, or somebody is inside it",
+        notice_log(EFFECT_ERROR,
+                   "network process %ld was killed for a forbidden system call (%llu times so far); this is "
+                   "a bug or an attack",
                    (long)child->pid, (unsigned long long)child->violations);
     else if (WIFSIGNALED(status))
-        notice_say(EFFECT_WARNING,
-                   "network process %ld was ended by signal %d; jobs go on, next start in %llu ms",
+        notice_log(EFFECT_WARNING,
+                   "network process %ld was killed by signal %d; jobs keep running, restarting in %llu ms",
                    (long)child->pid, WTERMSIG(status), (unsigned long long)child->retry_ms);
     else if (WEXITSTATUS(status) != CHILD_STATUS_LEFT && WEXITSTATUS(status) != CHILD_STATUS_CLOCK_BACK &&
              (WEXITSTATUS(status) != CHILD_STATUS_REFUSED || child->starts > 1))
-        notice_say(EFFECT_WARNING, "network process %ld exited with %d; jobs go on, next start in %llu ms",
+        notice_log(EFFECT_WARNING,
+                   "network process %ld exited with %d; jobs keep running, restarting in %llu ms",
                    (long)child->pid, WEXITSTATUS(status), (unsigned long long)child->retry_ms);
 }
 
@@ -138,16 +139,17 @@ void child_ended(struct child *child, int status, uint64_t now_ms)
     if (now_ms - child->started_ms >= CHILD_RETRY_RESET_MS)
         child->retry_ms = CHILD_RETRY_MS_MIN;
     if (!child->is_stopping)
-        say_end(child, status);
-    child_closed(child, now_ms); // unless that was seen before
-    move(child, CHILD_DOWN);
+        log_exit(child, status);
+    child_closed(child, now_ms); // no-op if the close was already handled
+    set_state(child, CHILD_DOWN);
     child->pid = 0;
     child->exit_status = WIFEXITED(status) ? WEXITSTATUS(status) : -1;
     child->retry_at_ms = now_ms + child->retry_ms;
     child->retry_ms = MIN_OF(child->retry_ms * 2, (uint64_t)CHILD_RETRY_MS_MAX);
 }
 
-// Leaks are judged in unit tests: the search for them forks and traces, which the cage forbids.
+// Disables LeakSanitizer, which needs fork and ptrace; the sandbox forbids both. Unit tests check for leaks
+// instead.
 static void set_sanitizer_options(void)
 {
 #ifdef HAS_ADDRESS_SANITIZER
@@ -161,7 +163,7 @@ static void set_sanitizer_options(void)
 static bool place_descriptors(const int fds[3])
 {
     int high[3];
-    for (int i = 0; i < 3; i++) { // out of each other's way first
+    for (int i = 0; i < 3; i++) { // first move the descriptors above the target range, to avoid collisions
         high[i] = fcntl(fds[i], F_DUPFD, CHILD_NET_FD + 1);
         if (high[i] < 0)
             return false;
@@ -197,7 +199,7 @@ static bool is_passed_on(const char *variable)
         "LD_",
         "MALLOC_",
         "ASAN_OPTIONS=",
-        "UBSAN_OPTIONS=", // what its libraries read
+        "UBSAN_OPTIONS=", // read by the loader, malloc and the sanitizers
     };
     for (size_t i = 0; i < COUNT_OF(PREFIXES); i++)
         if (text_starts_with(variable, PREFIXES[i]))
@@ -205,15 +207,16 @@ static bool is_passed_on(const char *variable)
     return false;
 }
 
-// A library that somebody puts before the others may have settings of its own: files that this process could
-// read anyway.
+// Returns true if the variable's value is the path of a readable file. An LD_PRELOAD library may need such
+// settings, and they are not secret.
 static bool names_file(const char *variable)
 {
     const char *equals = strchr(variable, '=');
     return equals && equals[1] == '/' && access(equals + 1, R_OK) == 0;
 }
 
-// Whoever started the agent may have secrets in the environment, a passphrase for one.
+// Builds the child's environment from an allowlist, because the agent's environment may contain secrets such
+// as a passphrase.
 static char **choose_environment(void)
 {
     const char *library = getenv("LD_PRELOAD");
@@ -228,7 +231,8 @@ static char **choose_environment(void)
     return chosen;
 }
 
-// In the new process: never returns. It is a full copy, so anything may be called.
+// Executes the network process in the forked child and never returns. The child has its own copy of memory,
+// so it may call any function.
 static void become_network_process(const struct child *child, int socket, pid_t runner)
 {
     const int fds[3] = {socket, child->control, child->dir->net};
@@ -244,9 +248,10 @@ static void become_network_process(const struct child *child, int socket, pid_t 
     sigprocmask(SIG_SETMASK, &none, NULL);
     if (place_descriptors(fds) && become_owner(child->dir) &&
         prctl(PR_SET_PDEATHSIG, SIGKILL, 0, 0, 0) == 0 && getppid() == runner)
-        execve("/proc/self/exe", (char *const *)(uintptr_t)argv, choose_environment()); // exec changes none
+        // Execve does not modify argv
+        execve("/proc/self/exe", (char *const *)(uintptr_t)argv, choose_environment());
     fprintf(stderr, "network process: cannot start: %s\n",
-            errno == ENOSYS ? "it needs Linux 5.9 or newer" : strerror(errno));
+            errno == ENOSYS ? "Linux 5.9 or newer is required" : strerror(errno));
     _exit(127);
 }
 
@@ -270,21 +275,21 @@ static int start(struct child *child, uint64_t now_ms)
     child->pid = pid;
     child->started_ms = child->heard_ms = now_ms;
     child->starts++;
-    move(child, CHILD_STARTING);
+    set_state(child, CHILD_STARTING);
     return 0;
 }
 
 static uint64_t silence_ms(const struct child *child)
 {
-    return child->state == CHILD_STARTING ? CHILD_FIRST_WORD_MS : CHILD_SILENCE_MS;
+    return child->state == CHILD_STARTING ? CHILD_STARTUP_MS : CHILD_SILENCE_MS;
 }
 
 bool child_tick(struct child *child, uint64_t now_ms)
 {
-    if (child_can_talk(child) && now_ms - child->heard_ms >= silence_ms(child))
-        child_end(child, "it is silent");
+    if (child_is_connected(child) && now_ms - child->heard_ms >= silence_ms(child))
+        child_kill(child, "not responding");
     if (child->is_stopping && now_ms >= child->stop_at_ms)
-        child_end(child, "it does not stop");
+        child_kill(child, "did not stop in time");
     if (child->state == CHILD_ENDING && now_ms >= child->kill_at_ms) {
         child->kill_at_ms = UINT64_MAX;
         kill(child->pid, SIGKILL);
@@ -294,7 +299,7 @@ bool child_tick(struct child *child, uint64_t now_ms)
     int r = start(child, now_ms);
     if (r == 0)
         return true;
-    notice_say(EFFECT_ERROR, "the network process cannot be started: %s", strerror(-r));
+    notice_log(EFFECT_ERROR, "cannot start the network process: %s", strerror(-r));
     child->retry_at_ms = now_ms + child->retry_ms;
     child->retry_ms = MIN_OF(child->retry_ms * 2, (uint64_t)CHILD_RETRY_MS_MAX);
     return false;
@@ -302,7 +307,7 @@ bool child_tick(struct child *child, uint64_t now_ms)
 
 uint64_t child_deadline_ms(const struct child *child)
 {
-    if (child_can_talk(child))
+    if (child_is_connected(child))
         return MIN_OF(child->heard_ms + silence_ms(child),
                       child->is_stopping ? child->stop_at_ms : UINT64_MAX);
     if (child->state == CHILD_ENDING)

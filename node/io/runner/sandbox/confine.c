@@ -11,8 +11,8 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
-// Landlock's numbers, some newer than the headers we build with. A kernel knows the first `count` of
-// the file rights; asking for more is an error, so the ABI is asked first.
+// Landlock constants, defined here because some are newer than the build headers. Requesting a right that the
+// kernel does not know is an error, so the ABI version is queried first.
 enum landlock_right {
     RIGHT_WRITE_FILE = 1 << 1,
     RIGHT_READ_FILE = 1 << 2,
@@ -25,7 +25,7 @@ enum {
     SCOPE_ABSTRACT_SOCKET = 1 << 0, // ABI 6
     SCOPE_SIGNAL = 1 << 1,
     ABI_SCOPE = 6,
-    ABI_FULL = 3, // below it files outside DIR/net could still be cut short
+    ABI_FULL = 3, // older ABIs still allow truncating files outside DIR/net
     CREATE_RULESET_VERSION = 1,
     RULE_PATH_BENEATH = 1,
 };
@@ -45,16 +45,16 @@ struct landlock_beneath {
 } __attribute__((packed));
 
 PRINTF_LIKE(2, 3)
-static void lacks(struct confine_report *report, const char *text, ...)
+static void add_missing(struct confine_report *report, const char *text, ...)
 {
-    size_t size = strlen(report->lacks);
+    size_t size = strlen(report->missing);
     va_list arguments;
-    if (size && size + 3 < sizeof report->lacks) {
-        strcpy(report->lacks + size, ", ");
+    if (size && size + 3 < sizeof report->missing) {
+        strcpy(report->missing + size, ", ");
         size += 2;
     }
     va_start(arguments, text);
-    vsnprintf(report->lacks + size, sizeof report->lacks - size, text, arguments);
+    vsnprintf(report->missing + size, sizeof report->missing - size, text, arguments);
     va_end(arguments);
 }
 
@@ -72,7 +72,7 @@ static bool drop_capabilities(void)
     struct __user_cap_header_struct header = {.version = _LINUX_CAPABILITY_VERSION_3};
     struct __user_cap_data_struct none[2] = {{0}};
     for (unsigned long capability = 0; prctl(PR_CAPBSET_READ, capability, 0, 0, 0) >= 0; capability++)
-        prctl(PR_CAPBSET_DROP, capability, 0, 0, 0); // fails for who has none, who needs no dropping
+        prctl(PR_CAPBSET_DROP, capability, 0, 0, 0); // fails harmlessly in an unprivileged process
     prctl(PR_SET_SECUREBITS,
           SECBIT_NOROOT | SECBIT_NOROOT_LOCKED | SECBIT_NO_SETUID_FIXUP | SECBIT_NO_SETUID_FIXUP_LOCKED |
               SECBIT_KEEP_CAPS_LOCKED | SECBIT_NO_CAP_AMBIENT_RAISE | SECBIT_NO_CAP_AMBIENT_RAISE_LOCKED,
@@ -82,7 +82,8 @@ static bool drop_capabilities(void)
     return !has_capabilities();
 }
 
-// The file rights an ABI knows: 13 in the first, one more with 2, 3 and 5.
+// Returns the mask of file rights that a Landlock ABI supports: 13 in ABI 1, and one more each in ABI 2, 3
+// and 5.
 static uint64_t known_rights(int abi)
 {
     int count = 13 + (abi >= 2) + (abi >= 3) + (abi >= 5);
@@ -95,7 +96,7 @@ static int allow(int ruleset, int parent, uint64_t rights)
     return syscall(SYS_landlock_add_rule, ruleset, RULE_PATH_BENEATH, &rule, 0) == 0 ? 0 : -errno;
 }
 
-// Seeds of libraries; a missing device is no loss.
+// Allows reading /dev/urandom, which libraries use for seeding. A missing device is ignored.
 static void allow_random(int ruleset)
 {
     int device = open("/dev/urandom", O_PATH | O_CLOEXEC);
@@ -127,16 +128,16 @@ static bool confine_files(int net_directory, struct confine_report *report)
 {
     int abi = (int)syscall(SYS_landlock_create_ruleset, NULL, 0, CREATE_RULESET_VERSION);
     if (abi < 1) {
-        lacks(report, "no Landlock in this kernel");
+        add_missing(report, "no Landlock in this kernel");
         return false;
     }
     int r = restrict_files(net_directory, abi);
     if (r != 0) {
-        lacks(report, "Landlock: %s", strerror(-r));
+        add_missing(report, "Landlock: %s", strerror(-r));
         return false;
     }
     if (abi < ABI_FULL)
-        lacks(report, "Landlock of this kernel (ABI %d) does not keep files from being truncated", abi);
+        add_missing(report, "this kernel's Landlock (ABI %d) cannot prevent file truncation", abi);
     return abi >= ABI_FULL;
 }
 
@@ -145,14 +146,14 @@ void confine_self(int net_directory, struct confine_report *ret_report)
     struct confine_report report = {0};
     bool private = prctl(PR_SET_DUMPABLE, 0, 0, 0, 0) == 0 && prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) == 0;
     if (!private)
-        lacks(&report, "no_new_privs: %s", strerror(errno));
+        add_missing(&report, "no_new_privs: %s", strerror(errno));
     bool bare = drop_capabilities();
     if (!bare)
-        lacks(&report, "some capabilities could not be dropped");
+        add_missing(&report, "some capabilities could not be dropped");
     bool files = confine_files(net_directory, &report);
     int filter = confine_filter_install();
     if (filter != 0)
-        lacks(&report, "no system call filter: %s", strerror(-filter));
+        add_missing(&report, "no system call filter: %s", strerror(-filter));
     int held = private + bare + files + (filter == 0);
     report.confined = held == 4              ? MEMBER_CONFINED_FULL
                       : files || filter == 0 ? MEMBER_CONFINED_PARTLY

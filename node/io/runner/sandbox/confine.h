@@ -1,32 +1,34 @@
-// confine.h - what the network process gives up for ever, before its first thread and its first socket.
+// confine.h - the sandbox of the network process, entered irreversibly before it creates any thread or
+// socket.
 //
-// It parses what strangers send, so it is the part that may be taken over. After confine_self it has no
-// capabilities, cannot be dumped or traced, gains no rights by exec, reaches no file but those below
-// DIR/net (Landlock) and is refused by a system call filter (seccomp):
-//   ended by SIGSYS, which the runner counts: exec, fork, ptrace, reading other processes, new sockets
-//     other than IPv4, IPv6, netlink and pairs of streams, namespaces, mounts, modules, keys, bpf;
-//   EPERM, because libraries may try: changing modes and owners, signals to others, ioctls that type
-//     into a terminal, memory that becomes executable;
-//   ENOSYS, as of an older kernel, where libraries have another way: io_uring, and clone3, for which the
-//     C library takes clone, of which only threads pass.
-// TCP and UDP stay allowed. What the kernel cannot give is left out, and said.
-// Source: Linux's landlock(7), seccomp(2), capabilities(7).
+// The network process parses untrusted input, so it is the most likely to be compromised. After confine_self
+// it has no capabilities, cannot be dumped or traced, gains no privileges by exec, and can access only files
+// under DIR/net (Landlock). A seccomp filter handles system calls as follows:
+// - Killed with SIGSYS, which the runner counts: exec, fork, ptrace, reading other processes, sockets other
+//   than IPv4, IPv6, netlink and stream socket pairs, namespaces, mounts, modules, keyrings, bpf.
+// - EPERM, because libraries may try them: chmod, chown, signals to other processes, terminal input
+//   injection, executable memory.
+// - ENOSYS, so that libraries fall back as on an older kernel: io_uring and clone3. The fallback clone may
+//   create only threads.
+//
+// TCP and UDP remain allowed. Protections that the kernel lacks are skipped and reported. Sources:
+// landlock(7), seccomp(2), capabilities(7).
 #ifndef NODE_IO_RUNNER_SANDBOX_CONFINE_H
 #define NODE_IO_RUNNER_SANDBOX_CONFINE_H
 
 #include "proto/member.h"
 
 struct confine_report {
-    // What this process could do on its own. Where it shares the runner's uid the whole is partly at
-    // most: the smaller of this and FRAME_HELLO's `confined` is what members show.
+    // Confinement level that this process achieved. Sharing the runner's uid limits it to partial. The member
+    // list shows the lower of this and FRAME_HELLO's `confined`.
     enum member_confined confined;
-    char lacks[256]; // "": nothing; else what the kernel could not give, for a person
+    char missing[256]; // human-readable list of missing protections, or "" if none
 };
 
-// `net_directory` is DIR/net. Cannot be undone. Must run while the process has one thread.
+// Enters the sandbox irreversibly. `net_directory` is DIR/net. The process must still be single-threaded.
 void confine_self(int net_directory, struct confine_report *ret_report);
-// Its system call filter alone; confine_filter.c. For x86_64, aarch64, arm and riscv64; -ENOSYS
-// elsewhere. Needs no_new_privs. 0 or -errno.
+// Installs only the seccomp filter; requires no_new_privs. Returns 0 or -errno, and -ENOSYS on architectures
+// other than x86_64, aarch64, arm and riscv64.
 int confine_filter_install(void) WARN_UNUSED;
 
 #endif

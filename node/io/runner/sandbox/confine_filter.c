@@ -1,7 +1,7 @@
-// confine_filter.c - the system call filter of confine.h.
+// confine_filter.c - the seccomp filter described in confine.h.
 #include "node/io/runner/sandbox/confine.h"
 
-#include <asm/unistd.h> // the kernel's names: C libraries rename calls where time had 32 bits
+#include <asm/unistd.h> // the kernel's syscall names; C libraries rename those with 32-bit time
 #include <errno.h>
 #include <fcntl.h>
 #include <linux/audit.h>
@@ -26,7 +26,7 @@
 
 #ifdef NATIVE_AUDIT_ARCH
 
-// Newer than the headers we build with; the numbers are the same everywhere.
+// These calls are newer than the build headers. Their numbers are the same on all architectures.
 #ifndef __NR_fchmodat2
 #define __NR_fchmodat2 452
 #endif
@@ -34,9 +34,9 @@
 #define __NR_process_mrelease 448
 #endif
 
-// A row: when the call has this number and its argument passes the test, the answer is `action`;
-// otherwise the next row is asked. After the last row: allowed. Only the low 32 bits of an argument are
-// looked at, which is all the kernel uses of those tested here.
+// The first rule whose syscall number and argument test match determines the action. A call that matches no
+// rule is allowed. Only the low 32 bits of an argument are tested; the kernel ignores the rest for these
+// arguments.
 enum test {
     ALWAYS,
     EQUAL,
@@ -59,7 +59,7 @@ struct rule {
 #define PASS    SECCOMP_RET_ALLOW
 
 static const struct rule RULES[] = {
-    // Another program, another process.
+    // Executing programs and creating processes.
     {__NR_execve, END, ALWAYS, 0, 0},
     {__NR_execveat, END, ALWAYS, 0, 0},
     {__NR_clone, END, LACKS_BIT, 0, CLONE_THREAD},
@@ -68,7 +68,7 @@ static const struct rule RULES[] = {
     {__NR_fork, END, ALWAYS, 0, 0},
     {__NR_vfork, END, ALWAYS, 0, 0},
 #endif
-    // Into other processes.
+    // Accessing or signalling other processes.
     {__NR_ptrace, END, ALWAYS, 0, 0},
     {__NR_process_vm_readv, END, ALWAYS, 0, 0},
     {__NR_process_vm_writev, END, ALWAYS, 0, 0},
@@ -85,15 +85,16 @@ static const struct rule RULES[] = {
     {__NR_fcntl, EPERM_, EQUAL, 1, F_SETOWN},
     {__NR_fcntl, EPERM_, EQUAL, 1, F_SETOWN_EX},
     {__NR_fcntl, EPERM_, EQUAL, 1, F_SETSIG},
-    // Sockets: IP, and netlink to list addresses. The control socket was handed over listening.
+    // Sockets: only IP, and netlink for listing addresses. The control socket is inherited already listening.
     {__NR_socket, PASS, EQUAL, 0, AF_INET},
     {__NR_socket, PASS, EQUAL, 0, AF_INET6},
     {__NR_socket, PASS, EQUAL, 0, AF_NETLINK},
     {__NR_socket, END, ALWAYS, 0, 0},
     {__NR_socketpair, END, OTHER_THAN, 0, AF_UNIX},
-    {__NR_socketpair, END, OTHER_THAN, 1, SOCK_STREAM | SOCK_CLOEXEC}, // which reaches nobody but its twin
-    // Ways around this filter, and much kernel for little use.
-    {__NR_io_uring_setup, ENOSYS_, ALWAYS, 0, 0}, // libuv asks from 1.45 on
+    // A stream pair cannot reach other sockets
+    {__NR_socketpair, END, OTHER_THAN, 1, SOCK_STREAM | SOCK_CLOEXEC},
+    // Calls that could bypass this filter or that expose a large kernel attack surface.
+    {__NR_io_uring_setup, ENOSYS_, ALWAYS, 0, 0}, // libuv 1.45 and later probes for io_uring
     {__NR_io_uring_enter, END, ALWAYS, 0, 0},
     {__NR_io_uring_register, END, ALWAYS, 0, 0},
     {__NR_bpf, END, ALWAYS, 0, 0},
@@ -102,7 +103,7 @@ static const struct rule RULES[] = {
     {__NR_add_key, END, ALWAYS, 0, 0},
     {__NR_request_key, END, ALWAYS, 0, 0},
     {__NR_keyctl, END, ALWAYS, 0, 0},
-    // The machine.
+    // System administration.
     {__NR_unshare, END, ALWAYS, 0, 0},
     {__NR_setns, END, ALWAYS, 0, 0},
     {__NR_mount, END, ALWAYS, 0, 0},
@@ -133,7 +134,7 @@ static const struct rule RULES[] = {
     {__NR_modify_ldt, END, ALWAYS, 0, 0},
 #endif
     {__NR_personality, EPERM_, ALWAYS, 0, 0},
-// What libraries may try.
+// Calls that libraries may try, which fail without killing the process.
 #ifdef __NR_chmod
     {__NR_chmod, EPERM_, ALWAYS, 0, 0},
     {__NR_chown, EPERM_, ALWAYS, 0, 0},
@@ -156,7 +157,7 @@ static const struct rule RULES[] = {
 #endif
     {__NR_mprotect, EPERM_, HAS_BIT, 2, PROT_EXEC},
     {__NR_pkey_mprotect, EPERM_, HAS_BIT, 2, PROT_EXEC},
-// With 32 bits, several of the above have a second call for wider numbers.
+// 32-bit architectures have additional variants of several calls above.
 #ifdef __NR_mmap2
     {__NR_mmap2, EPERM_, HAS_BIT, 2, PROT_EXEC},
     {__NR_fcntl64, EPERM_, EQUAL, 1, F_SETOWN},
@@ -170,7 +171,7 @@ static const struct rule RULES[] = {
 };
 
 enum {
-    X32_BIT = 0x40000000, // calls of the x32 ABI are other calls with the same numbers
+    X32_BIT = 0x40000000, // marks x32 ABI calls, which would otherwise bypass the rules
     INSTRUCTION_COUNT_MAX = 8 + (COUNT_OF(RULES) + 2) * 5,
 };
 
@@ -191,7 +192,8 @@ static void load(struct program *program, size_t offset)
     add(program, BPF_LD | BPF_W | BPF_ABS, (uint32_t)offset, 0, 0);
 }
 
-// Every instruction that is not a jump past it falls through; a row leaves the call's number loaded.
+// Emits the BPF code of one rule. If the rule does not match, execution falls through with the syscall number
+// loaded.
 static void add_rule(struct program *program, const struct rule *rule)
 {
     const uint32_t number = (uint32_t)rule->number;
@@ -203,7 +205,8 @@ static void add_rule(struct program *program, const struct rule *rule)
     bool bit = rule->test == HAS_BIT || rule->test == LACKS_BIT;
     bool when_true = rule->test == EQUAL || rule->test == HAS_BIT;
     add(program, BPF_JMP | BPF_JEQ | BPF_K, number, 0, 4);
-    load(program, offsetof(struct seccomp_data, args) + 8 * (size_t)rule->argument); // little endian
+    // Low 32 bits on a little-endian machine
+    load(program, offsetof(struct seccomp_data, args) + 8 * (size_t)rule->argument);
     add(program, BPF_JMP | (bit ? BPF_JSET : BPF_JEQ) | BPF_K, rule->value, when_true ? 0 : 1,
         when_true ? 1 : 0);
     add(program, BPF_RET | BPF_K, rule->action, 0, 0);
@@ -221,9 +224,10 @@ int confine_filter_install(void)
     add(&program, BPF_RET | BPF_K, END, 0, 0);
     for (size_t i = 0; i < COUNT_OF(RULES); i++)
         add_rule(&program, &RULES[i]);
-    // A signal to one's own threads is how abort() works; to anybody else's it is not.
+    // Allow signals only to this process's own threads, which abort() needs.
     add_rule(&program, &(struct rule){__NR_tgkill, EPERM_, OTHER_THAN, 0, (uint32_t)getpid()});
-    add_rule(&program, &(struct rule){__NR_tkill, EPERM_, OTHER_THAN, 0, (uint32_t)getpid()}); // musl's way
+    // musl's abort() uses tkill
+    add_rule(&program, &(struct rule){__NR_tkill, EPERM_, OTHER_THAN, 0, (uint32_t)getpid()});
     add(&program, BPF_RET | BPF_K, PASS, 0, 0);
     struct sock_fprog filter = {.len = program.size, .filter = program.code};
     return prctl(PR_SET_SECCOMP, SECCOMP_MODE_FILTER, &filter, 0, 0) == 0 ? 0 : -errno;

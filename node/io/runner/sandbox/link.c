@@ -14,14 +14,14 @@ struct link_message {
     size_t descriptor_count;
 };
 
-// Room for the ancillary data of more descriptors than allowed, so that a surplus is seen and closed.
+// Accept more descriptors than a frame may carry, so that extra ones are detected and closed.
 enum { RECEIVED_COUNT_MAX = 16 };
 
 int link_pair(int ret_fds[2])
 {
     if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC | SOCK_NONBLOCK, 0, ret_fds) != 0)
         return -errno;
-    int wanted = 1024 * 1024; // as much as the system allows
+    int wanted = 1024 * 1024; // the kernel caps this at its maximum
     for (int i = 0; i < 2; i++)
         setsockopt(ret_fds[i], SOL_SOCKET, SO_SNDBUF, &wanted, sizeof wanted);
     return 0;
@@ -62,19 +62,20 @@ void link_deinit(struct link *link)
     *link = (struct link){.fd = -1};
 }
 
-// 0, LINK_FULL when the kernel has no room now, or LINK_CLOSED.
+// Sends one frame without queueing. Returns 0, LINK_FULL if the socket buffer is full, or LINK_CLOSED.
 static int send_now(int fd, struct bytes frame, const int *descriptors, size_t count)
 {
     union {
         struct cmsghdr align;
         char space[CMSG_SPACE(sizeof(int) * LINK_DESCRIPTOR_COUNT_MAX)];
     } control = {0};
-    // sendmsg does not write through it, but POSIX gave iov_base no const.
+    // The cast is safe: sendmsg only reads iov_base, although POSIX does not declare it const.
     struct iovec vector = {.iov_base = (void *)(uintptr_t)frame.data, .iov_len = frame.size};
     struct msghdr message = {.msg_iov = &vector, .msg_iovlen = 1};
     if (count) {
         message.msg_control = control.space;
-        message.msg_controllen = (socklen_t)CMSG_SPACE(sizeof(int) * count); // musl's type for it
+        // Musl declares this field as socklen_t
+        message.msg_controllen = (socklen_t)CMSG_SPACE(sizeof(int) * count);
         struct cmsghdr *header = CMSG_FIRSTHDR(&message);
         *header = (struct cmsghdr){.cmsg_level = SOL_SOCKET,
                                    .cmsg_type = SCM_RIGHTS,
@@ -86,7 +87,7 @@ static int send_now(int fd, struct bytes frame, const int *descriptors, size_t c
             return 0;
         if (errno == EINTR)
             continue;
-        // Too many descriptors in flight, or no memory: passes when the other end reads.
+        // These errors are temporary and clear when the peer reads.
         bool later = errno == EAGAIN || errno == ENOBUFS || errno == ENOMEM || errno == ETOOMANYREFS;
         return later ? LINK_FULL : LINK_CLOSED;
     }
@@ -186,7 +187,7 @@ int link_receive(struct link *link, struct link_delivery *ret_delivery)
     if (size < 0)
         return errno == EAGAIN ? LINK_EMPTY : LINK_CLOSED;
     if (size == 0)
-        return LINK_CLOSED; // an empty message is no frame either
+        return LINK_CLOSED; // an empty message is treated like end of file
     size_t count = take_descriptors(&message, received);
     struct link_delivery delivery = {.descriptor_count = count};
     if (message.msg_flags & (MSG_TRUNC | MSG_CTRUNC) ||

@@ -87,6 +87,6 @@ const struct definition_cache_entry *definition_cache_decode(struct definition_c
     if (!entry)
         return NULL;
     int outcome = definition_decode(bytes_of(entry->body, entry->size), arena, ret);
-    assert(outcome == 0); // it was decoded before it was added
+    assert(outcome == 0); // only definitions that decode are added
     return entry;
 }

@@ -1,7 +1,7 @@
-// definition_cache.h - verified definitions that are at hand when their jobs are due, by record id.
+// definition_cache.h - LRU cache of verified job definitions, keyed by record id.
 //
-// Bounded by bytes: the one not used for longest goes first. What is gone is asked for again (NEED);
-// it is believed then because its id is the floor's, and an id is the hash of what was signed.
+// The cache is bounded in bytes. An evicted definition is requested again (NEED). Its signature need not be
+// checked a second time, because its id, the hash of the signed bytes, matches the rollback guard.
 #ifndef NODE_IO_RUNNER_TRUST_DEFINITION_CACHE_H
 #define NODE_IO_RUNNER_TRUST_DEFINITION_CACHE_H
 
@@ -14,7 +14,7 @@ struct definition_cache_entry {
     struct hash id;
     struct node_id signer;
     struct definition_cache_entry *next_in_slot;
-    struct definition_cache_entry *newer, *older; // by last use
+    struct definition_cache_entry *newer, *older; // LRU list
     size_t size;
     uint8_t body[]; // protobuf, as signed
 };
@@ -25,14 +25,14 @@ struct definition_cache {
     size_t bytes;
 };
 
-void definition_cache_deinit(struct definition_cache *cache); // safe on a zeroed one
-// The envelope was verified. Keeps a copy of its body.
+void definition_cache_deinit(struct definition_cache *cache); // safe on a zeroed struct
+// Adds a copy of the body of a verified envelope, evicting old entries as needed.
 void definition_cache_add(struct definition_cache *cache, const struct hash *id,
                           const struct envelope *envelope);
-// NULL: not here. Valid until the next add. Counts as a use.
+// Returns the entry and marks it as recently used, or returns NULL. The entry is valid until the next add.
 const struct definition_cache_entry *definition_cache_find(struct definition_cache *cache,
                                                            const struct hash *id);
-// Finds it and decodes it into `arena`; pointers live as long as arena and entry.
+// Like definition_cache_find, and also decodes the definition. `ret` points into both `arena` and the entry.
 const struct definition_cache_entry *definition_cache_decode(struct definition_cache *cache,
                                                              const struct hash *id, struct arena *arena,
                                                              struct definition *ret);

@@ -6,7 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
-// --- making it ---------------------------------------------------------------
+// --- creating ---
 
 static int write_file(int directory, const char *name, const struct bytes *entries, size_t count)
 {
@@ -20,11 +20,12 @@ static int write_file(int directory, const char *name, const struct bytes *entri
     return r;
 }
 
-int evidence_create(int runner_directory, const struct evidence_first *first)
+int evidence_create(int runner_directory, const struct evidence_initial *first)
 {
     AUTO_FREE struct bytes *chain = base_alloc(first->authority_count + 1, sizeof *chain);
     static const char *const names[] = {"authority", "node", "floors", "journal"};
-    for (size_t i = 0; i < COUNT_OF(names); i++) // left by an attempt that did not come to its pin
+    // Remove files of an earlier attempt that failed before writing the pin
+    for (size_t i = 0; i < COUNT_OF(names); i++)
         unlinkat(runner_directory, names[i], 0);
     chain[0] = first->genesis;
     for (size_t i = 0; i < first->authority_count; i++)
@@ -32,14 +33,16 @@ int evidence_create(int runner_directory, const struct evidence_first *first)
     int r = write_file(runner_directory, "authority", chain, first->authority_count + 1);
     if (r == 0)
         r = write_file(runner_directory, "node", first->node, first->node_count);
-    for (size_t i = 2; r == 0 && i < COUNT_OF(names); i++) // empty: the first start may find no room
+    // Create them empty now, in case the disk is full at the first start
+    for (size_t i = 2; r == 0 && i < COUNT_OF(names); i++)
         r = write_file(runner_directory, names[i], NULL, 0);
     if (r == 0)
-        r = pin_save(runner_directory, &first->pin); // last: whoever finds a pin finds all
+        // Written last, so that a pin implies that all files exist
+        r = pin_save(runner_directory, &first->pin);
     return r;
 }
 
-// --- opening it --------------------------------------------------------------
+// --- opening ---
 
 struct node_records {
     struct buffer *items; // owned
@@ -53,7 +56,8 @@ static void load_authority(void *context, struct bytes envelope)
     if (!evidence->authority.genesis_envelope.size)
         (void)!authority_log_init(&evidence->authority, envelope, &evidence->pin.fleet);
     else
-        (void)!authority_log_add(&evidence->authority, envelope, &needed); // a gap shows, and is fed again
+        // After a gap, the network process resends the missing entries
+        (void)!authority_log_add(&evidence->authority, envelope, &needed);
 }
 
 static void load_node(void *context, struct bytes envelope)
@@ -64,7 +68,7 @@ static void load_node(void *context, struct bytes envelope)
     *APPEND(records->items, records->count, records->capacity) = copy;
 }
 
-// Some records rest on others; they are tried again as long as others go in.
+// Loads the node records. Some depend on others, so passes repeat until one adds nothing.
 static int open_nodes(struct evidence *evidence, int directory)
 {
     struct node_records records = {0};
@@ -97,15 +101,15 @@ static bool open_logs(struct evidence *evidence, int directory, struct reason *r
         *ret_reason = reason_make(REASON_AUTHORITY_OTHER_FLEET);
         return false;
     }
-    // A revocation may have come before a crash kept its consequences from the floors.
+    // Recheck the rollback guard, in case a crash came between storing a revocation and applying it.
     return is_open(open_nodes(evidence, directory), "node", ret_reason) &&
-           is_open(floors_open(&evidence->floors, directory), "floors", ret_reason) &&
-           is_open(floors_recheck(&evidence->floors, &evidence->authority), "floors", ret_reason);
+           is_open(floors_open(&evidence->rollback, directory), "floors", ret_reason) &&
+           is_open(floors_recheck(&evidence->rollback, &evidence->authority), "floors", ret_reason);
 }
 
 bool evidence_open(struct evidence *evidence, int runner_directory, struct reason *ret_reason)
 {
-    *evidence = (struct evidence){.authority_file.fd = -1, .node_file.fd = -1, .floors.log.fd = -1};
+    *evidence = (struct evidence){.authority_file.fd = -1, .node_file.fd = -1, .rollback.log.fd = -1};
     directory_init(&evidence->directory);
     directory_init(&evidence->others);
     int r = pin_load(runner_directory, &evidence->pin);
@@ -127,14 +131,14 @@ void evidence_close(struct evidence *evidence)
     authority_log_deinit(&evidence->authority);
     directory_deinit(&evidence->directory);
     directory_deinit(&evidence->others);
-    shown_deinit(&evidence->shown);
-    floors_close(&evidence->floors);
+    shown_deinit(&evidence->proofs);
+    floors_close(&evidence->rollback);
     definition_cache_deinit(&evidence->definitions);
 }
 
 uint64_t evidence_lost_bytes(const struct evidence *evidence)
 {
-    const struct applog *logs[] = {&evidence->authority_file, &evidence->node_file, &evidence->floors.log};
+    const struct applog *logs[] = {&evidence->authority_file, &evidence->node_file, &evidence->rollback.log};
     uint64_t lost = 0;
     for (size_t i = 0; i < COUNT_OF(logs); i++)
         lost += logs[i]->torn_bytes + logs[i]->damaged_bytes;
@@ -143,14 +147,15 @@ uint64_t evidence_lost_bytes(const struct evidence *evidence)
 
 bool evidence_is_unsynced(const struct evidence *evidence)
 {
-    return evidence->authority_file.unsynced || evidence->node_file.unsynced || evidence->floors.log.unsynced;
+    return evidence->authority_file.unsynced || evidence->node_file.unsynced ||
+           evidence->rollback.log.unsynced;
 }
 
 int evidence_sync(struct evidence *evidence)
 {
     int authority = applog_sync(&evidence->authority_file);
     int node = applog_sync(&evidence->node_file);
-    int floors = floors_sync(&evidence->floors);
+    int floors = floors_sync(&evidence->rollback);
     return authority ? authority : node ? node : floors;
 }
 

@@ -1,16 +1,16 @@
-// evidence.h - all that the runner believes, and why: every record verified by itself and kept in DIR/runner.
+// evidence.h - the records that the runner has verified itself, and their files in DIR/runner.
 //
-// pin         which fleet and node this is; written by init or join
-// authority   genesis and the authority log (crdt/authority_log.h), each entry checked by the runner
-// node        the records that prove this node's labels and name. Once they are there only an
-//             operator's node record changes them: a network process in wrong hands signs with the
-//             node's key, so what the node's key signs can give it no labels
-// others      the records that prove other nodes, whose word about ends of jobs is shown (evidence_show)
-// floors      what is in force of each job (floors.h)
-// Definitions, orders, events and others are kept in memory only and asked for again (NEED).
+//     pin         the identity of the fleet and this node; written by init or join
+//     authority   genesis and the authority log (crdt/authority_log.h)
+//     node        the records that prove this node's name and labels. Once present, only an operator's
+//                 node record changes them, because a compromised network process holds the node's key
+//     floors      the rollback guard: the current state of each job (floors.h)
 //
-// The network process feeds records at any time; each is judged like everywhere else
-// (crdt/permission.h), then raises something or changes nothing.
+// Definitions, run requests, events and the records of other nodes (which sign upstream results) are kept in
+// memory only, and requested again when needed (NEED).
+//
+// The network process may send records at any time. Each is checked by the same rules as everywhere else
+// (crdt/permission.h), and either advances the state or has no effect.
 #ifndef NODE_IO_RUNNER_TRUST_EVIDENCE_H
 #define NODE_IO_RUNNER_TRUST_EVIDENCE_H
 
@@ -30,23 +30,23 @@ struct evidence {
     struct applog authority_file;
     struct directory directory;
     struct applog node_file;
-    struct floors floors;
+    struct floors rollback;
     struct definition_cache definitions;
-    struct directory others; // nodes that signed what was shown; in memory, and nothing of them is ours
-    struct shown shown;
+    struct directory others; // other nodes that sign events and results; in memory only
+    struct shown proofs;
 };
 
-// What became of a record: a FLOOR frame.
+// The result of checking one record, sent back as FRAME_RECORD_ACK.
 struct evidence_answer {
-    struct hash record; // zero when its signer is unknown, so that it has no id here
-    bool ok;            // false: refused
+    struct hash record; // record id, or zero if the signer is unknown
+    bool ok;            // false if the record was refused
     struct reason reason;
 };
 
-// For init and join: writes pin, authority and node into a DIR/runner without a pin, durably. The records are
-// envelopes the caller has verified: genesis, the authority log in order, and what proves this node
-// (its node record, or invite and admission and the same of its inviters). 0 or -errno.
-struct evidence_first {
+// Input of evidence_create, which init and join use to write the first files of DIR/runner durably; it
+// returns 0 or -errno. The caller must have verified the envelopes: genesis, the authority log in order, and
+// this node's proof (its node record, or the invites and admissions of it and its inviters).
+struct evidence_initial {
     struct pin pin;
     struct bytes genesis;
     const struct bytes *authority;
@@ -54,27 +54,29 @@ struct evidence_first {
     const struct bytes *node;
     size_t node_count;
 };
-int evidence_create(int runner_directory, const struct evidence_first *first) WARN_UNUSED;
+int evidence_create(int runner_directory, const struct evidence_initial *first) WARN_UNUSED;
 
-// False: the reason says what is missing or damaged.
+// Loads the files in DIR/runner. Returns false, with a reason, if one is missing or damaged.
 bool evidence_open(struct evidence *evidence, int runner_directory, struct reason *ret_reason) WARN_UNUSED;
 void evidence_close(struct evidence *evidence); // safe after a failed open
-// Bytes that were lost to damage or a torn write when the files were opened.
+// Returns the number of bytes skipped as corrupt or truncated when the files were opened.
 uint64_t evidence_lost_bytes(const struct evidence *evidence);
 
-// 0, or -errno when it could not be written; then `ret_answer` says so too.
+// Verifies and stores one record; `ret_answer` says whether it was accepted. Returns 0, or -errno on a write
+// error.
 int evidence_feed(struct evidence *evidence, struct bytes envelope, struct evidence_answer *ret_answer);
-// A SHOW: an end of another job.
-void evidence_show(struct evidence *evidence, const struct frame *frame, struct evidence_answer *ret_answer);
-// A node of the fleet that is not revoked; NULL: nothing here proves it is one.
+// Verifies and stores the upstream result in a FRAME_PROOF.
+void evidence_add_result(struct evidence *evidence, const struct frame *frame,
+                         struct evidence_answer *ret_answer);
+// Returns a verified, unrevoked node of the fleet, or NULL.
 const struct directory_node *evidence_find_node(const struct evidence *evidence, const struct node_id *id);
 bool evidence_is_unsynced(const struct evidence *evidence);
-// Makes all that was fed durable. 0 or -errno.
+// Syncs all accepted records to disk. Returns 0 or -errno.
 int evidence_sync(struct evidence *evidence) WARN_UNUSED;
 
-// Any node whose records were shown; NULL: none.
+// Returns a verified node, even a revoked one, or NULL.
 const struct directory_node *evidence_node(const struct evidence *evidence, const struct node_id *id);
-// This node as its records describe it; NULL: nothing proves it yet, so it matches no job.
+// Returns this node's directory entry, or NULL if no record proves it yet; it then matches no job.
 const struct directory_node *evidence_self(const struct evidence *evidence);
 
 #endif

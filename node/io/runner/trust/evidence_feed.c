@@ -1,4 +1,5 @@
-// evidence_feed.c - one record or end from the network process: judged, then kept or refused.
+// evidence_feed.c - verifies each record or upstream result from the network process, and stores or refuses
+// it.
 #include <string.h>
 
 #include "crdt/scope.h"
@@ -9,18 +10,18 @@
 
 enum { OTHER_RECORD_COUNT_MAX = 16384 };
 
-struct feeding { // of one record
+struct input { // state while one record is processed
     struct evidence *evidence;
     struct envelope envelope;
-    struct arena arena; // of what its body is decoded to
+    struct arena arena; // holds the decoded body
     struct evidence_answer answer;
 };
 
-// Returns 0: that is no error of ours.
-static int refuse(struct feeding *feeding, const char *why)
+// Marks the record as refused. Returns 0, because a refusal is not an I/O error.
+static int refuse(struct input *input, const char *why)
 {
-    feeding->answer.ok = false;
-    feeding->answer.reason = reason_make(REASON_RECORD_REFUSED, why);
+    input->answer.ok = false;
+    input->answer.reason = reason_make(REASON_RECORD_REFUSED, why);
     return 0;
 }
 
@@ -31,37 +32,38 @@ static const struct public_key *find_key(const struct evidence *evidence, const 
     return key ? key : node ? &node->key : NULL;
 }
 
-// --- who may sign, and who this node is --------------------------------------
+// --- authority log and node records ---
 
-static int feed_authority(struct feeding *feeding)
+static int feed_authority(struct input *input)
 {
-    struct evidence *evidence = feeding->evidence;
+    struct evidence *evidence = input->evidence;
     uint64_t needed;
-    int outcome = authority_log_add(&evidence->authority, feeding->envelope.whole, &needed);
+    int outcome = authority_log_add(&evidence->authority, input->envelope.whole, &needed);
     if (outcome == AUTHORITY_LOG_KNOWN)
         return 0;
     if (outcome != 0 && outcome != AUTHORITY_LOG_FORK)
-        return refuse(feeding, authority_log_outcome_text(outcome));
-    int r = applog_append(&evidence->authority_file, feeding->envelope.whole);
+        return refuse(input, authority_log_outcome_text(outcome));
+    int r = applog_append(&evidence->authority_file, input->envelope.whole);
     directory_recheck(&evidence->directory, &evidence->authority);
     directory_recheck(&evidence->others, &evidence->authority);
-    return r ? r : floors_recheck(&evidence->floors, &evidence->authority);
+    return r ? r : floors_recheck(&evidence->rollback, &evidence->authority);
 }
 
-// A node record of an operator about this node.
-static bool is_about_us(struct feeding *feeding)
+// Returns true if the envelope is an operator-signed node record for this node.
+static bool is_about_us(struct input *input)
 {
-    const struct evidence *evidence = feeding->evidence;
-    const struct envelope *envelope = &feeding->envelope;
+    const struct evidence *evidence = input->evidence;
+    const struct envelope *envelope = &input->envelope;
     const struct public_key *key = authority_log_find_key(&evidence->authority, &envelope->signer);
     struct node_record record;
     return envelope->kind == ENVELOPE_NODE && key &&
            envelope_verify(envelope, &evidence->pin.fleet, key, NULL) == 0 &&
-           node_record_decode(envelope->body, &feeding->arena, &record) == 0 &&
+           node_record_decode(envelope->body, &input->arena, &record) == 0 &&
            memcmp(&record.node_key, &evidence->pin.node_key, sizeof record.node_key) == 0;
 }
 
-// What proves other nodes is shown again with each event of theirs, so it may be forgotten at any time.
+// Adds a record to the directory of other nodes. The directory is cleared when full, which is safe because a
+// node's proof is resent with each of its events.
 static void feed_other(struct evidence *evidence, const struct envelope *envelope, bool is_verified)
 {
     if (evidence->others.records.count >= OTHER_RECORD_COUNT_MAX) {
@@ -73,115 +75,118 @@ static void feed_other(struct evidence *evidence, const struct envelope *envelop
     else
         (void)!directory_add(&evidence->others, &evidence->authority, envelope->whole);
     struct record_id dropped;
-    while (directory_take_dropped(&evidence->others, &dropped)) {
-        // nothing of it is on disk
+    while (directory_pop_dropped(&evidence->others, &dropped)) {
+        // These records are not on disk, so there is nothing to delete.
     }
 }
 
-static int feed_node(struct feeding *feeding)
+static int feed_node(struct input *input)
 {
-    struct evidence *evidence = feeding->evidence;
-    const struct envelope *envelope = &feeding->envelope;
+    struct evidence *evidence = input->evidence;
+    const struct envelope *envelope = &input->envelope;
     const struct directory_record *kept =
-        directory_find_record(&evidence->directory, &(struct record_id){feeding->answer.record});
+        directory_find_record(&evidence->directory, &(struct record_id){input->answer.record});
     bool is_kept = kept && bytes_equal(directory_record_bytes(kept), envelope->whole);
     feed_other(evidence, envelope, is_kept);
-    if (is_kept || (evidence_self(evidence) && !is_about_us(feeding)))
-        return 0; // it says nothing new about us
+    if (is_kept || (evidence_self(evidence) && !is_about_us(input)))
+        return 0; // the record does not change this node's identity
     int outcome = directory_add(&evidence->directory, &evidence->authority, envelope->whole);
     if (outcome == DIRECTORY_KNOWN || outcome == DIRECTORY_OUTDATED)
         return 0;
     if (outcome != 0)
-        return refuse(feeding, directory_outcome_text(outcome));
+        return refuse(input, directory_outcome_text(outcome));
     return applog_append(&evidence->node_file, envelope->whole);
 }
 
 // --- jobs --------------------------------------------------------------------
 
-// False: refused. `key` NULL: its signer is not known.
-static bool is_signed_by(struct feeding *feeding, const struct public_key *key)
+// Verifies the envelope's signature, and refuses the record and returns false if it is invalid. `key` is NULL
+// for an unknown signer.
+static bool is_signed_by(struct input *input, const struct public_key *key)
 {
-    int outcome = key ? envelope_verify(&feeding->envelope, &feeding->evidence->pin.fleet, key, NULL) : 0;
+    int outcome = key ? envelope_verify(&input->envelope, &input->evidence->pin.fleet, key, NULL) : 0;
     if (!key)
-        refuse(feeding, permission_text(PERMISSION_UNKNOWN));
+        refuse(input, permission_text(PERMISSION_UNKNOWN));
     else if (outcome != 0)
-        refuse(feeding, envelope_outcome_text(outcome));
+        refuse(input, envelope_outcome_text(outcome));
     return key && outcome == 0;
 }
 
-// By a key of the authority log. False: refused.
-static bool verify(struct feeding *feeding)
+// Verifies that a key in the authority log signed the envelope. Refuses the record and returns false
+// otherwise.
+static bool verify(struct input *input)
 {
-    return is_signed_by(feeding,
-                        authority_log_find_key(&feeding->evidence->authority, &feeding->envelope.signer));
+    return is_signed_by(input, authority_log_find_key(&input->evidence->authority, &input->envelope.signer));
 }
 
-// The record of the request is the one that is fed. False: refused.
-static bool is_permitted(struct feeding *feeding, struct permission_request request)
+// Checks the signer's permission for the current record. Refuses the record and returns false if it is
+// lacking.
+static bool is_permitted(struct input *input, struct permission_request request)
 {
-    request.record = &feeding->answer.record;
+    request.record = &input->answer.record;
     enum permission permission =
-        permission_judge(&feeding->evidence->authority, &feeding->envelope.signer, &request);
+        permission_check(&input->evidence->authority, &input->envelope.signer, &request);
     if (!permission_is_accepted(permission))
-        refuse(feeding, permission_text(permission));
+        refuse(input, permission_text(permission));
     return permission_is_accepted(permission);
 }
 
-static int raised(struct feeding *feeding, int outcome)
+static int handle_outcome(struct input *input, int outcome)
 {
-    return outcome == FLOORS_FULL ? refuse(feeding, "the runner keeps no more names or pauses")
+    return outcome == FLOORS_FULL ? refuse(input, "the runner's limit on jobs or pauses is reached")
                                   : MIN_OF(outcome, 0);
 }
 
-// The definition in force is believed by its id: that is the hash of what was signed and checked before.
-static int feed_definition(struct feeding *feeding, const struct floors_signed *by)
+// Verifies and caches a definition. If its id matches the rollback guard, it was verified before, so the
+// checks are skipped.
+static int feed_definition(struct input *input, const struct floors_signed *by)
 {
-    struct evidence *evidence = feeding->evidence;
+    struct evidence *evidence = input->evidence;
     struct definition definition;
-    bool known = floors_has_definition(&evidence->floors, &by->id);
-    if (!known && !verify(feeding))
+    bool known = floors_has_definition(&evidence->rollback, &by->id);
+    if (!known && !verify(input))
         return 0;
-    if (definition_decode(feeding->envelope.body, &feeding->arena, &definition) != 0)
-        return refuse(feeding, "the definition is malformed");
+    if (definition_decode(input->envelope.body, &input->arena, &definition) != 0)
+        return refuse(input, "the definition is malformed");
     const struct permission_request request = {.action = SCOPE_DEFINE,
                                                .namespace_name = definition.namespace_name,
                                                .user = definition.user,
                                                .stamp = definition.stamp,
                                                .authority_number = definition.authority_number};
-    if (!known && !is_permitted(feeding, request))
+    if (!known && !is_permitted(input, request))
         return 0;
-    int outcome = known ? 0 : floors_define(&evidence->floors, &definition, by);
+    int outcome = known ? 0 : floors_define(&evidence->rollback, &definition, by);
     if (outcome >= 0)
-        definition_cache_add(&evidence->definitions, &by->id, &feeding->envelope);
-    return raised(feeding, outcome);
+        definition_cache_add(&evidence->definitions, &by->id, &input->envelope);
+    return handle_outcome(input, outcome);
 }
 
-static int feed_pause(struct feeding *feeding, const struct floors_signed *by)
+static int feed_pause(struct input *input, const struct floors_signed *by)
 {
     struct pause pause;
-    if (pause_decode(feeding->envelope.body, &feeding->arena, &pause) != 0)
-        return refuse(feeding, "the pause is malformed");
+    if (pause_decode(input->envelope.body, &input->arena, &pause) != 0)
+        return refuse(input, "the pause record is malformed");
     const struct permission_request request = {.action = SCOPE_PAUSE,
                                                .namespace_name = pause.namespace_name,
                                                .stamp = pause.stamp,
                                                .authority_number = pause.authority_number};
-    if (!is_permitted(feeding, request))
+    if (!is_permitted(input, request))
         return 0;
-    return raised(feeding, floors_pause(&feeding->evidence->floors, &pause, by));
+    return handle_outcome(input, floors_pause(&input->evidence->rollback, &pause, by));
 }
 
-static int feed_delete(struct feeding *feeding, const struct floors_signed *by)
+static int feed_delete(struct input *input, const struct floors_signed *by)
 {
     struct removal removal;
-    if (removal_decode(feeding->envelope.body, &feeding->arena, &removal) != 0)
-        return refuse(feeding, "the delete is malformed");
+    if (removal_decode(input->envelope.body, &input->arena, &removal) != 0)
+        return refuse(input, "the delete record is malformed");
     const struct permission_request request = {.action = SCOPE_DEFINE,
                                                .namespace_name = removal.namespace_name,
                                                .stamp = removal.stamp,
                                                .authority_number = removal.authority_number};
-    if (!is_permitted(feeding, request))
+    if (!is_permitted(input, request))
         return 0;
-    return raised(feeding, floors_delete(&feeding->evidence->floors, &removal, by));
+    return handle_outcome(input, floors_delete(&input->evidence->rollback, &removal, by));
 }
 
 static bool is_target(const struct evidence *evidence, const struct order *order)
@@ -189,154 +194,159 @@ static bool is_target(const struct evidence *evidence, const struct order *order
     return order->target_count == 0 || node_id_is_among(&evidence->self, order->targets, order->target_count);
 }
 
-static int feed_order(struct feeding *feeding, const struct floors_signed *by)
+static int feed_request(struct input *input, const struct floors_signed *by)
 {
-    struct shown_order item = {.id = by->id, .signer = by->signer};
-    struct order *order = &item.order;
-    if (order_decode(feeding->envelope.body, &item.arena, order) != 0) {
+    struct shown_request item = {.id = by->id, .signer = by->signer};
+    struct order *order = &item.request;
+    if (order_decode(input->envelope.body, &item.arena, order) != 0) {
         arena_deinit(&item.arena);
-        return refuse(feeding, "the order is malformed");
+        return refuse(input, "the run request is malformed");
     }
     const struct permission_request request =
         permission_order_request(order->namespace_name, order->user, order->stamp, order->authority_number);
-    item.is_for_me = is_target(feeding->evidence, order);
+    item.is_for_me = is_target(input->evidence, order);
     order->targets = NULL;
     order->target_count = 0;
-    if (!order_changes_command(order)) { // thousands may be kept, and nothing of this one lies there
+    if (!order_changes_command(order)) { // free the unused arena, since thousands of requests may be kept
         arena_deinit(&item.arena);
         item.arena = (struct arena){0};
     }
-    if (is_permitted(feeding, request) && order->action == ORDER_RUN)
-        shown_add_order(&feeding->evidence->shown, &item);
+    if (is_permitted(input, request) && order->action == ORDER_RUN)
+        shown_add_request(&input->evidence->proofs, &item);
     arena_deinit(&item.arena);
     return 0;
 }
 
-// Whether its signer may trigger anything is judged when something starts because of it.
-static int feed_event(struct feeding *feeding, const struct floors_signed *by)
+// Verifies and stores an event. The signer's permission is checked later, when the event triggers a start.
+static int feed_event(struct input *input, const struct floors_signed *by)
 {
-    struct evidence *evidence = feeding->evidence;
+    struct evidence *evidence = input->evidence;
     bool is_of_operator = authority_log_find_operator(&evidence->authority, &by->signer) != NULL;
     bool is_of_node = !is_of_operator && evidence_node(evidence, &by->signer);
     struct shown_event item = {.id = by->id, .signer = by->signer, .is_of_node = is_of_node};
-    if (!is_signed_by(feeding, is_of_operator || is_of_node ? find_key(evidence, &by->signer) : NULL))
+    if (!is_signed_by(input, is_of_operator || is_of_node ? find_key(evidence, &by->signer) : NULL))
         return 0;
-    if (event_record_decode(feeding->envelope.body, &feeding->arena, &item.event) != 0)
-        return refuse(feeding, "the event is malformed");
-    shown_add_event(&evidence->shown, &item);
+    if (event_record_decode(input->envelope.body, &input->arena, &item.event) != 0)
+        return refuse(input, "the event is malformed");
+    shown_add_event(&evidence->proofs, &item);
     return 0;
 }
 
-// 0 or -errno.
-static int feed(struct feeding *feeding)
+// Dispatches a record by its kind. Returns 0 or -errno.
+static int feed(struct input *input)
 {
-    const struct envelope *envelope = &feeding->envelope;
-    const struct public_key *key = find_key(feeding->evidence, &envelope->signer);
+    const struct envelope *envelope = &input->envelope;
+    const struct public_key *key = find_key(input->evidence, &envelope->signer);
     if (key)
-        feeding->answer.record = envelope_id(envelope, &feeding->evidence->pin.fleet, key).hash;
-    const struct floors_signed by = {feeding->answer.record, envelope->signer};
+        input->answer.record = envelope_id(envelope, &input->evidence->pin.fleet, key).hash;
+    const struct floors_signed by = {input->answer.record, envelope->signer};
     switch (envelope->kind) {
     case ENVELOPE_AUTHORITY:
-        return feed_authority(feeding);
+        return feed_authority(input);
     case ENVELOPE_INVITE:
     case ENVELOPE_ADMISSION:
     case ENVELOPE_KEYS:
     case ENVELOPE_NODE:
-        return feed_node(feeding);
+        return feed_node(input);
     case ENVELOPE_DEFINITION:
-        return feed_definition(feeding, &by);
+        return feed_definition(input, &by);
     case ENVELOPE_PAUSE:
-        return verify(feeding) ? feed_pause(feeding, &by) : 0;
+        return verify(input) ? feed_pause(input, &by) : 0;
     case ENVELOPE_DELETE:
-        return verify(feeding) ? feed_delete(feeding, &by) : 0;
+        return verify(input) ? feed_delete(input, &by) : 0;
     case ENVELOPE_ORDER:
-        return verify(feeding) ? feed_order(feeding, &by) : 0;
+        return verify(input) ? feed_request(input, &by) : 0;
     case ENVELOPE_EVENT:
-        return feed_event(feeding, &by);
+        return feed_event(input, &by);
     case ENVELOPE_GENESIS:
     case ENVELOPE_GRANT:
     case ENVELOPE_RESULT:
-        return 0; // part of the feed, but nothing in this build starts because of it
+        return 0; // accepted, but no start depends on these kinds in this build
     default:
-        feeding->answer.record = (struct hash){0}; // it has no id here
-        return refuse(feeding, "records of its kind are not for the runner");
+        input->answer.record = (struct hash){0}; // an unsupported record has no id
+        return refuse(input, "the runner does not accept this kind of record");
     }
 }
 
 int evidence_feed(struct evidence *evidence, struct bytes bytes, struct evidence_answer *ret_answer)
 {
-    struct feeding feeding = {.evidence = evidence, .answer.ok = true};
-    int malformed = envelope_parse(bytes, &feeding.envelope);
-    int r = malformed ? refuse(&feeding, envelope_outcome_text(malformed)) : feed(&feeding);
+    struct input input = {.evidence = evidence, .answer.ok = true};
+    int malformed = envelope_parse(bytes, &input.envelope);
+    int r = malformed ? refuse(&input, envelope_outcome_text(malformed)) : feed(&input);
     if (r != 0) {
-        feeding.answer.ok = false;
-        feeding.answer.reason = reason_make(REASON_RECORD_NOT_WRITTEN, strerror(-r));
+        input.answer.ok = false;
+        input.answer.reason = reason_make(REASON_RECORD_NOT_WRITTEN, strerror(-r));
     }
-    arena_deinit(&feeding.arena);
-    *ret_answer = feeding.answer;
+    arena_deinit(&input.arena);
+    *ret_answer = input.answer;
     return r;
 }
 
-// --- ends of other jobs ------------------------------------------------------
+// --- upstream results ---
 
-// Of a result or a verdict.
-static struct shown_end end_of(const struct event_row *row)
+// Converts a result or a skip record to an upstream result.
+static struct shown_result result_of(const struct event_row *row)
 {
     const struct ledger_occurrence *occurrence = row_occurrence(row);
-    struct shown_end end = {.signer = row->signer,
-                            .end = {.occurrence = occurrence_id_of(occurrence),
-                                    .due_ms = occurrence->due_ms,
-                                    .cause = occurrence->cause,
-                                    .status = row_status(row),
-                                    .ended_ms = row_written_ms(row)}};
+    struct shown_result end = {.signer = row->signer,
+                               .end = {.occurrence = occurrence_id_of(occurrence),
+                                       .due_ms = occurrence->due_ms,
+                                       .cause = occurrence->cause,
+                                       .status = row_status(row),
+                                       .ended_ms = row_written_ms(row)}};
     memcpy(end.job, occurrence->job, sizeof end.job);
     if (row->kind == EVENT_ROW_RESULT)
         end.run = row->is.result.run;
     return end;
 }
 
-// Returns why not. A part of a rollout looks like a run of a job on each node; those the core leaves out.
-static const char *read_end(const struct envelope *envelope, size_t index, struct shown_end *ret_end)
+// Decodes row `index` of the envelope. Returns NULL, or why it is unusable. Rollout tasks cannot be
+// distinguished from per-node runs here; the core excludes them.
+static const char *read_result(const struct envelope *envelope, size_t index, struct shown_result *ret_end)
 {
     CLEANUP(arena_deinit) struct arena arena = {0};
     struct row_list list;
     struct event_row row = {.signer = envelope->signer};
-    const char *why_not = "the end is malformed";
+    const char *problem = "the upstream result is malformed";
     if (row_list_decode(envelope, &arena, &list) == 0 && index < list.count) {
         row_list_get(&list, index, &row);
-        why_not = parts_place_of(&row_occurrence(&row)->target).number ? "it is the end of one part" : NULL;
+        problem = parts_place_of(&row_occurrence(&row)->target).number
+                      ? "the result covers only one task of a run"
+                      : NULL;
     }
-    if (!why_not)
-        *ret_end = end_of(&row);
-    return why_not;
+    if (!problem)
+        *ret_end = result_of(&row);
+    return problem;
 }
 
-// It counts if a node of the fleet signed it, and still is one. Returns why not.
-static const char *judge(const struct evidence *evidence, const struct frame *frame,
-                         struct shown_end *ret_end)
+// Verifies that a current node of the fleet signed an upstream result. Returns NULL, or the reason for
+// refusing it.
+static const char *verify_result(const struct evidence *evidence, const struct frame *frame,
+                                 struct shown_result *ret_end)
 {
     struct envelope envelope;
     int malformed = envelope_parse(frame->data, &envelope);
     if (malformed)
         return envelope_outcome_text(malformed);
     if (envelope.kind != ENVELOPE_RESULT && envelope.kind != ENVELOPE_VERDICT)
-        return "it is no end of anything";
+        return "the record is not a result or skip record";
     const struct directory_node *node = evidence_find_node(evidence, &envelope.signer);
     if (!node)
-        return "no node that is known here signed it";
+        return "the record is not signed by a known node";
     int outcome = envelope_verify(&envelope, &evidence->pin.fleet, &node->key, NULL);
     if (outcome)
         return envelope_outcome_text(outcome);
-    return read_end(&envelope, frame->index, ret_end);
+    return read_result(&envelope, frame->index, ret_end);
 }
 
-void evidence_show(struct evidence *evidence, const struct frame *frame, struct evidence_answer *ret_answer)
+void evidence_add_result(struct evidence *evidence, const struct frame *frame,
+                         struct evidence_answer *ret_answer)
 {
-    struct shown_end end;
-    const char *why_not = judge(evidence, frame, &end);
-    *ret_answer = (struct evidence_answer){.record = frame->cause, .ok = !why_not};
-    if (why_not)
-        ret_answer->reason = reason_make(REASON_RECORD_REFUSED, why_not);
+    struct shown_result end;
+    const char *problem = verify_result(evidence, frame, &end);
+    *ret_answer = (struct evidence_answer){.record = frame->cause, .ok = !problem};
+    if (problem)
+        ret_answer->reason = reason_make(REASON_RECORD_REFUSED, problem);
     else
-        shown_add_end(&evidence->shown, &frame->cause, frame->place, &end);
+        shown_add_result(&evidence->proofs, &frame->cause, frame->upstream_index, &end);
 }

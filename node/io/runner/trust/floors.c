@@ -26,7 +26,7 @@ static void hash_name(const char *namespace_name, const char *name, uint8_t out[
 static size_t find_slot(const struct floors *floors, const uint8_t job[16])
 {
     uint64_t start;
-    memcpy(&start, job, sizeof start); // a hash already
+    memcpy(&start, job, sizeof start); // the key is already a hash
     size_t at = (size_t)start & (floors->slot_count - 1);
     while (floors->slots[at] && memcmp(floors->slots[at]->job, job, 16) != 0)
         at = (at + 1) & (floors->slot_count - 1);
@@ -86,7 +86,7 @@ static struct floor *find(const struct floors *floors, const uint8_t job[16])
     return floors->slot_count ? floors->slots[find_slot(floors, job)] : NULL;
 }
 
-// NULL: no room for another name.
+// Returns the job's entry, creating it if necessary, or NULL if the table is full.
 static struct floor *get(struct floors *floors, const uint8_t job[16])
 {
     struct floor *floor = find(floors, job);
@@ -125,9 +125,9 @@ bool floors_has_definition(const struct floors *floors, const struct hash *id)
     return floor && floor->definition.life;
 }
 
-// --- what a floor says -------------------------------------------------------
+// --- queries and pruning ---
 
-uint64_t floor_life(const struct floor *floor)
+uint64_t floors_incarnation(const struct floor *floor)
 {
     return MAX_OF(floor->deleted.life, floor->definition.life);
 }
@@ -140,9 +140,9 @@ static bool is_lifted(const struct floor *floor, const struct floors_pause *paus
     return false;
 }
 
-bool floor_is_paused(const struct floor *floor, int64_t wall_ms)
+bool floors_is_paused(const struct floor *floor, int64_t wall_ms)
 {
-    uint64_t life = floor_life(floor);
+    uint64_t life = floors_incarnation(floor);
     for (size_t i = 0; i < floor->pause_count; i++) {
         const struct floors_pause *pause = &floor->pauses[i];
         bool in_time = pause->until_ms == 0 || wall_ms < pause->until_ms;
@@ -157,28 +157,28 @@ static bool is_void(const struct authority_log *log, const struct floors_signed 
     return permission_is_void(log, &by->signer, &by->id);
 }
 
-struct sieve { // which pauses and lifts are dropped; zero: none by that
+struct drop_filter { // selects the pauses and lifts to drop; a zero field selects none
     uint64_t before_life;
-    const struct hash *pause;        // this one, and what lifts it
-    const struct authority_log *log; // those that it makes void
+    const struct hash *pause;        // drop this pause and its lifts
+    const struct authority_log *log; // drop the records that this log makes void
 };
 
-static bool is_dropped(const struct sieve *sieve, uint64_t life, const struct hash *pause,
+static bool is_dropped(const struct drop_filter *filter, uint64_t life, const struct hash *pause,
                        const struct floors_signed *by)
 {
-    return life < sieve->before_life || (sieve->pause && hash_equal(pause, sieve->pause)) ||
-           (sieve->log && is_void(sieve->log, by));
+    return life < filter->before_life || (filter->pause && hash_equal(pause, filter->pause)) ||
+           (filter->log && is_void(filter->log, by));
 }
 
-// True: some were.
-static bool drop(struct floor *floor, struct sieve sieve)
+// Removes the pauses and lifts that match the filter. Returns true if any were removed.
+static bool drop(struct floor *floor, struct drop_filter filter)
 {
     size_t pauses = 0, lifts = 0;
     for (size_t i = 0; i < floor->pause_count; i++)
-        if (!is_dropped(&sieve, floor->pauses[i].life, &floor->pauses[i].by.id, &floor->pauses[i].by))
+        if (!is_dropped(&filter, floor->pauses[i].life, &floor->pauses[i].by.id, &floor->pauses[i].by))
             floor->pauses[pauses++] = floor->pauses[i];
     for (size_t i = 0; i < floor->lift_count; i++)
-        if (!is_dropped(&sieve, floor->lifts[i].life, &floor->lifts[i].pause, &floor->lifts[i].by))
+        if (!is_dropped(&filter, floor->lifts[i].life, &floor->lifts[i].pause, &floor->lifts[i].by))
             floor->lifts[lifts++] = floor->lifts[i];
     bool changed = pauses < floor->pause_count || lifts < floor->lift_count;
     floor->pause_count = pauses;
@@ -186,10 +186,10 @@ static bool drop(struct floor *floor, struct sieve sieve)
     return changed;
 }
 
-// Pauses and resumes of lives that are over say nothing any more.
-static void drop_old_lives(struct floor *floor)
+// Removes the pauses and resumes of earlier incarnations.
+static void drop_outdated(struct floor *floor)
 {
-    drop(floor, (struct sieve){.before_life = floor_life(floor)});
+    drop(floor, (struct drop_filter){.before_life = floors_incarnation(floor)});
 }
 
 static const struct floors_lift *oldest_lift(const struct floor *floor)
@@ -201,16 +201,16 @@ static const struct floors_lift *oldest_lift(const struct floor *floor)
     return oldest;
 }
 
-// Makes room by forgetting the longest lifted pauses. Shown again, such a pause stops the job until its
-// resume is shown again too: forgetting never starts anything.
-static bool make_room(struct floor *floor)
+// Frees a slot by dropping the pauses that were lifted longest ago; returns false if there are none. This is
+// safe: a replayed pause only stops the job until its resume is resent too.
+static bool free_slot(struct floor *floor)
 {
     while (floor->pause_count + floor->lift_count >= FLOORS_PAUSE_COUNT_MAX) {
         const struct floors_lift *oldest = oldest_lift(floor);
         if (!oldest)
             return false;
         const struct hash pause = oldest->pause;
-        drop(floor, (struct sieve){.pause = &pause});
+        drop(floor, (struct drop_filter){.pause = &pause});
     }
     return true;
 }
@@ -275,7 +275,7 @@ static void decode_pauses(struct reader *reader, struct floor *floor)
     }
 }
 
-// The last entry of a name is what counts.
+// Loads one entry from the file, replacing any earlier entry for the same job.
 static void load_entry(void *context, struct bytes payload)
 {
     struct floors *floors = context;
@@ -305,7 +305,7 @@ static int append(struct applog *log, const struct floor *floor)
     return applog_append(log, buffer_view(&out));
 }
 
-static void write_fresh(void *context, struct applog *fresh)
+static void write_compacted(void *context, struct applog *fresh)
 {
     const struct floors *floors = context;
     CLEANUP(buffer_deinit) struct buffer out = {0};
@@ -314,7 +314,7 @@ static void write_fresh(void *context, struct applog *fresh)
             continue;
         buffer_clear(&out);
         encode(floors->slots[i], &out);
-        applog_append_late(fresh, buffer_view(&out));
+        applog_append_buffered(fresh, buffer_view(&out));
     }
 }
 
@@ -345,9 +345,9 @@ void floors_close(struct floors *floors)
 
 int floors_sync(struct floors *floors)
 {
-    // A rewrite that found no room leaves the old file, which is good and only longer.
+    // If compaction fails, the old file is still valid and is synced instead.
     if (floors->log.size_bytes > floors->compact_at_bytes) {
-        int r = applog_replace(&floors->log, write_fresh, floors);
+        int r = applog_replace(&floors->log, write_compacted, floors);
         floors->compact_at_bytes = MAX_OF(floors->log.size_bytes * 2, (uint64_t)COMPACT_SIZE_MIN);
         if (r == 0)
             return 0;
@@ -355,7 +355,7 @@ int floors_sync(struct floors *floors)
     return applog_sync(&floors->log);
 }
 
-// --- raising -----------------------------------------------------------------
+// --- applying records ---
 
 static int compare(const struct floors_definition *a, const struct floors_definition *b)
 {
@@ -381,7 +381,7 @@ int floors_define(struct floors *floors, const struct definition *definition, co
     if (order < 0 || candidate.life < floor->deleted.life)
         return FLOORS_SUPERSEDED;
     set_definition(floors, floor, &candidate);
-    drop_old_lives(floor);
+    drop_outdated(floor);
     return append(&floors->log, floor);
 }
 
@@ -393,23 +393,23 @@ int floors_delete(struct floors *floors, const struct removal *removal, const st
     if (removal->life <= floor->deleted.life)
         return removal->life == floor->deleted.life ? FLOORS_KNOWN : FLOORS_SUPERSEDED;
     floor->deleted = (struct floors_delete){removal->life, *by};
-    drop_old_lives(floor);
+    drop_outdated(floor);
     return append(&floors->log, floor);
 }
 
-static int note_pause(struct floor *floor, const struct pause *pause, const struct floors_signed *by)
+static int add_pause(struct floor *floor, const struct pause *pause, const struct floors_signed *by)
 {
     for (size_t i = 0; i < floor->pause_count; i++)
         if (hash_equal(&floor->pauses[i].by.id, &by->id))
             return FLOORS_KNOWN;
-    if (!make_room(floor))
+    if (!free_slot(floor))
         return FLOORS_FULL;
     *APPEND(floor->pauses, floor->pause_count, floor->pause_capacity) =
         (struct floors_pause){*by, pause->life, pause->until_ms};
     return 0;
 }
 
-static int note_lifts(struct floor *floor, const struct pause *resume, const struct floors_signed *by)
+static int add_lifts(struct floor *floor, const struct pause *resume, const struct floors_signed *by)
 {
     int outcome = FLOORS_KNOWN;
     for (size_t i = 0; i < resume->lift_count; i++) {
@@ -420,7 +420,7 @@ static int note_lifts(struct floor *floor, const struct pause *resume, const str
                      hash_equal(&floor->lifts[k].by.id, &lift.by.id);
         if (known)
             continue;
-        if (!make_room(floor))
+        if (!free_slot(floor))
             return FLOORS_FULL;
         *APPEND(floor->lifts, floor->lift_count, floor->lift_capacity) = lift;
         outcome = 0;
@@ -433,23 +433,23 @@ int floors_pause(struct floors *floors, const struct pause *pause, const struct 
     struct floor *floor = get_named(floors, pause->namespace_name, pause->name);
     if (!floor)
         return FLOORS_FULL;
-    if (pause->life < floor_life(floor))
+    if (pause->life < floors_incarnation(floor))
         return FLOORS_SUPERSEDED;
-    int outcome = pause->lift_count ? note_lifts(floor, pause, by) : note_pause(floor, pause, by);
+    int outcome = pause->lift_count ? add_lifts(floor, pause, by) : add_pause(floor, pause, by);
     return outcome ? outcome : append(&floors->log, floor);
 }
 
-// --- lowering, by revocation only --------------------------------------------
+// --- applying revocations ---
 
 static bool recheck(struct floors *floors, struct floor *floor, const struct authority_log *log)
 {
-    bool changed = drop(floor, (struct sieve){.log = log});
+    bool changed = drop(floor, (struct drop_filter){.log = log});
     if (floor->definition.life && is_void(log, &floor->definition.by)) {
         set_definition(floors, floor, &(struct floors_definition){0});
         changed = true;
     }
     if (floor->deleted.life && is_void(log, &floor->deleted.by)) {
-        // Lives before the one in force stay deleted, by whomever.
+        // Incarnations before the current one stay deleted, whoever deleted them.
         uint64_t before = floor->definition.life ? floor->definition.life - 1 : 0;
         floor->deleted = (struct floors_delete){before, floor->definition.by};
         changed = true;

@@ -1,7 +1,7 @@
-// pin.h - which fleet this machine belongs to and which node it is: DIR/runner/pin.
+// pin.h - the pinned identity of this node and its fleet: DIR/runner/pin.
 //
-// Written once by `init` or `join`, before a network process exists, and read by the runner at each
-// start. The network process cannot touch it, so it cannot move this machine to another fleet.
+// `init` or `join` writes the file once, before any network process exists, and the runner reads it at each
+// start. The network process cannot modify it, so it cannot move this machine to another fleet.
 #ifndef NODE_IO_RUNNER_TRUST_PIN_H
 #define NODE_IO_RUNNER_TRUST_PIN_H
 
@@ -11,10 +11,11 @@
 struct pin {
     struct fleet_id fleet;
     struct public_key node_key;
-    char node_name[NAME_ROOM]; // as admitted; a later node record may rename it
+    char node_name[NAME_ROOM]; // name at admission; a later node record may change it
 };
 
-// `runner_directory` is DIR/runner. 0 or -errno; loading: -ENOENT never written, -EBADMSG damaged.
+// Write and read the pin in `runner_directory` (DIR/runner). Both return 0 or -errno; pin_load returns
+// -ENOENT if the file is missing and -EBADMSG if it is corrupt.
 int pin_save(int runner_directory, const struct pin *pin) WARN_UNUSED;
 int pin_load(int runner_directory, struct pin *ret_pin) WARN_UNUSED;
 

@@ -1,31 +1,31 @@
-// readings.h - sensors as the runner may ask them: often, and without being held up.
+// readings.h - cache of sensor readings that keeps slow sensors from blocking the runner.
 //
-// A battery behind its firmware may take seconds to answer, or never do. So each reading is taken by a thread
-// of its own, which the runner waits for READINGS_WAIT_MS, once. There is never a second thread for a sensor
-// whose first is not back. What was read serves all jobs for READINGS_FRESH_MS.
+// A battery's firmware may take seconds to answer, or never answer. Each reading therefore runs on its own
+// thread, for which the runner waits once, for READINGS_WAIT_MS. A sensor never has more than one thread. A
+// reading is shared by all jobs for READINGS_FRESH_MS.
 #ifndef NODE_IO_RUNNER_WHEN_READINGS_H
 #define NODE_IO_RUNNER_WHEN_READINGS_H
 
 #include "node/io/runner/when/sensors.h"
 
 enum {
-    READINGS_LOOKING = SENSORS_MISSING + 1, // not known yet: ask again soon
+    READINGS_PENDING = SENSORS_MISSING + 1, // the reading is pending; ask again soon
 };
 enum {
     READINGS_WAIT_MS = 20,
     READINGS_FRESH_MS = 1000,
-    READINGS_SILENT_MS = 5000, // a sensor that takes longer is SENSORS_NOT_NOW
+    READINGS_TIMEOUT_MS = 5000, // a sensor that takes longer yields SENSORS_NOT_NOW
 };
 
-struct readings; // lives as long as its threads
+struct readings; // opaque; stays allocated while any of its threads runs
 
-// The texts of `machine` must last as long as the process.
+// Creates the cache. The strings in `machine` must stay valid until the process exits.
 struct readings *readings_new(const struct sensors_machine *machine);
-void readings_free(struct readings *readings); // NULL is fine
+void readings_free(struct readings *readings); // accepts NULL
 
-// All conditions but a command. 0: they hold; else SENSORS_MISSING, SENSORS_NOT_NOW or READINGS_LOOKING, the
-// first of these that is true of any.
-int readings_judge(struct readings *readings, const struct conditions *conditions, uint64_t now_ms,
-                   struct reason *ret_reason) WARN_UNUSED;
+// Evaluates all conditions except commands. Returns 0 if all hold; otherwise the worst result, in the order
+// SENSORS_MISSING, SENSORS_NOT_NOW, READINGS_PENDING.
+int readings_evaluate(struct readings *readings, const struct conditions *conditions, uint64_t now_ms,
+                      struct reason *ret_reason) WARN_UNUSED;
 
 #endif

@@ -15,7 +15,7 @@
 
 enum {
     TEXT_ROOM = 256,
-    COLDEST_MILLI = -100000, // inputs that are not wired show what lies beyond these
+    COLDEST_MILLI = -100000, // unconnected inputs report values outside this range
     HOTTEST_MILLI = 200000,
 };
 
@@ -26,7 +26,7 @@ static int open_folder(int above, const char *name)
     return openat(above, name, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 }
 
-// Its beginning, without the last newline; "": it cannot be read.
+// Reads the start of a file without its trailing newline. Returns "" if the file cannot be read.
 static const char *read_text(int folder, const char *name, char out[TEXT_ROOM])
 {
     size_t size = strlen(file_read_text(folder, name, 0, out, TEXT_ROOM));
@@ -34,17 +34,17 @@ static const char *read_text(int folder, const char *name, char out[TEXT_ROOM])
     return out;
 }
 
-static bool says(int folder, const char *name, const char *word)
+static bool file_equals(int folder, const char *name, const char *word)
 {
     char text[TEXT_ROOM];
     return strcmp(read_text(folder, name, text), word) == 0;
 }
 
-static int64_t read_number(int folder, const char *name, int64_t otherwise)
+static int64_t read_number(int folder, const char *name, int64_t fallback)
 {
     char text[TEXT_ROOM], *end;
     long long number = strtoll(read_text(folder, name, text), &end, 10);
-    return end == text || *end || number < INT32_MIN || number > INT32_MAX ? otherwise : number;
+    return end == text || *end || number < INT32_MIN || number > INT32_MAX ? fallback : number;
 }
 
 typedef void visitor(int folder, const char *name, void *context);
@@ -66,15 +66,15 @@ static void visit_entries(int above, const char *path, const char *pattern, visi
 
 struct power {
     size_t line_count, battery_count;
-    bool is_fed; // a line is online, or a battery takes charge
+    bool has_power; // a power supply is online, or a battery is charging
     bool is_discharging;
-    size_t resting_count;            // batteries that neither take nor give
-    int64_t level_count, level_sum;  // of those that tell their percent
-    int64_t sized_count, energy_sum; // of those that tell their size too
+    size_t idle_count;               // batteries that are neither charging nor discharging
+    int64_t level_count, level_sum;  // over the batteries that report a charge level
+    int64_t sized_count, energy_sum; // over the batteries that also report their capacity
     int64_t weighted_sum;
 };
 
-// Negative: it does not tell.
+// Returns a battery's charge in percent, or a negative number if it is unknown.
 static int64_t battery_percent(int supply)
 {
     static const char *const PAIRS[][2] = {{"energy_now", "energy_full"}, {"charge_now", "charge_full"}};
@@ -91,9 +91,9 @@ static void add_battery(struct power *power, int supply)
     char status[TEXT_ROOM];
     read_text(supply, "status", status);
     power->battery_count++;
-    power->is_fed |= strcmp(status, "Charging") == 0;
+    power->has_power |= strcmp(status, "Charging") == 0;
     power->is_discharging |= strcmp(status, "Discharging") == 0;
-    power->resting_count += strcmp(status, "Full") == 0 || strcmp(status, "Not charging") == 0;
+    power->idle_count += strcmp(status, "Full") == 0 || strcmp(status, "Not charging") == 0;
     int64_t percent = battery_percent(supply), energy = read_number(supply, "energy_full", 0);
     if (percent < 0)
         return;
@@ -112,12 +112,13 @@ static void add_supply(int folder, const char *name, void *context)
     int supply = open_folder(folder, name);
     if (supply < 0)
         return;
-    bool counts = !says(supply, "scope", "Device") && !says(supply, "present", "0");
-    if (counts && (says(supply, "type", "Battery") || says(supply, "type", "UPS"))) {
+    bool counts = !file_equals(supply, "scope", "Device") && !file_equals(supply, "present", "0");
+    if (counts && (file_equals(supply, "type", "Battery") || file_equals(supply, "type", "UPS"))) {
         add_battery(power, supply);
     } else if (counts) {
         power->line_count++;
-        power->is_fed |= read_number(supply, "online", 0) > 0; // 2: USB at a voltage that can be set
+        // 2 means a USB supply with programmable voltage
+        power->has_power |= read_number(supply, "online", 0) > 0;
     }
     close(supply);
 }
@@ -126,8 +127,8 @@ static void read_power(int root, enum conditions_kind kind, struct sensors_readi
 {
     struct power power = {0};
     visit_entries(root, "sys/class/power_supply", "*", add_supply, &power);
-    bool rests = !power.line_count && power.resting_count && !power.is_discharging;
-    reading->is_met = power.is_fed || !power.battery_count || rests;
+    bool is_idle = !power.line_count && power.idle_count && !power.is_discharging;
+    reading->is_met = power.has_power || !power.battery_count || is_idle;
     reading->why = reason_make(REASON_ON_BATTERY);
     if (faccessat(root, "sys/class", F_OK, 0) != 0)
         reading->missing = "/sys";
@@ -136,10 +137,10 @@ static void read_power(int root, enum conditions_kind kind, struct sensors_readi
     else if (power.level_count)
         reading->centi = power.level_sum / power.level_count * 100;
     else if (kind == CONDITIONS_BATTERY && !reading->is_met)
-        reading->missing = "battery that tells its charge";
+        reading->missing = "battery that reports its charge";
 }
 
-// --- heat, load, pressure ----------------------------------------------------
+// --- temperature, load, pressure ---
 
 static void add_temperature(int folder, const char *name, void *context)
 {
@@ -157,7 +158,7 @@ static void add_chip(int folder, const char *name, void *context)
 {
     char path[NAME_MAX + sizeof "/name"];
     snprintf(path, sizeof path, "%s/name", name);
-    if (!says(folder, path, "drivetemp")) // to be asked keeps some disks from sleeping
+    if (!file_equals(folder, path, "drivetemp")) // reading the temperature keeps some disks awake
         visit_entries(folder, name, "temp*_input", add_temperature, context);
 }
 
@@ -171,7 +172,7 @@ static void read_temperature(int root, struct sensors_reading *reading)
         reading->missing = "temperature sensor";
 }
 
-// The number behind `lead`, with which the file begins.
+// Reads the number that follows the prefix `lead` at the start of a file.
 static void read_mean(int root, const char *path, const char *lead, struct sensors_reading *reading)
 {
     char text[TEXT_ROOM];
@@ -196,8 +197,8 @@ static bool is_up(int root, const char *name, struct reason *ret_why)
         *ret_why = reason_make(REASON_LINK_MISSING, name);
         return false;
     }
-    bool is =
-        says(link, "operstate", "up") || (says(link, "operstate", "unknown") && says(link, "carrier", "1"));
+    bool is = file_equals(link, "operstate", "up") ||
+              (file_equals(link, "operstate", "unknown") && file_equals(link, "carrier", "1"));
     close(link);
     if (!is)
         *ret_why = reason_make(REASON_LINK_DOWN, name);
@@ -219,7 +220,7 @@ static bool is_metered(int root, const struct sensors_machine *machine, const ch
 }
 
 struct route {
-    char link[CONDITIONS_LINK_ROOM]; // "": there is none
+    char link[CONDITIONS_LINK_ROOM]; // interface name, or "" if there is no route
     unsigned flags, metric;
 };
 
@@ -244,7 +245,7 @@ static const struct family {
     bool (*parse)(const char *line, struct route *route);
 } FAMILIES[] = {{"proc/net/route", parse_default_4}, {"proc/net/ipv6_route", parse_default_6}};
 
-// The default route of the lowest metric.
+// Returns the default route with the lowest metric.
 static struct route best_route(int root, const struct family *family)
 {
     struct route best = {0}, route;
@@ -264,8 +265,9 @@ static struct route best_route(int root, const struct family *family)
     return best;
 }
 
-// `metering`: by whose word links are metered; NULL: that does not matter.
-static void read_way_out(int root, const struct sensors_machine *metering, struct sensors_reading *reading)
+// Checks that a default route exists and is up. If `metering` is not NULL, the route must also be unmetered.
+static void read_default_route(int root, const struct sensors_machine *metering,
+                               struct sensors_reading *reading)
 {
     reading->why = reason_make(REASON_NO_DEFAULT_ROUTE);
     if (faccessat(root, FAMILIES[0].path, R_OK, 0) != 0)
@@ -289,12 +291,12 @@ static void read_link(int root, const struct sensors_machine *metering, const ch
     if (faccessat(root, "sys/class/net", F_OK, 0) != 0)
         reading->missing = "/sys/class/net";
     else if (strcmp(name, CONDITIONS_ANY_LINK) == 0)
-        read_way_out(root, metering, reading);
+        read_default_route(root, metering, reading);
     else
         reading->is_met = is_up(root, name, &reading->why);
 }
 
-// --- all of them -------------------------------------------------------------
+// --- reading and evaluating ---
 
 struct sensors_reading sensors_read(const struct sensors_machine *machine, enum conditions_kind kind,
                                     const char *link)
@@ -321,7 +323,7 @@ struct sensors_reading sensors_read(const struct sensors_machine *machine, enum 
     return reading;
 }
 
-static int judge_limit(const struct conditions_item *item, int64_t centi, struct reason *ret_reason)
+static int check_limit(const struct conditions_item *item, int64_t centi, struct reason *ret_reason)
 {
     static const struct {
         const char *name, *unit;
@@ -342,8 +344,8 @@ static int judge_limit(const struct conditions_item *item, int64_t centi, struct
     return SENSORS_NOT_NOW;
 }
 
-int sensors_judge(const struct conditions_item *item, const struct sensors_reading *reading,
-                  struct reason *ret_reason)
+int sensors_evaluate(const struct conditions_item *item, const struct sensors_reading *reading,
+                     struct reason *ret_reason)
 {
     if (reading->missing) {
         *ret_reason = reason_make(REASON_SENSOR_MISSING, conditions_keys[item->kind - 1], reading->missing);
@@ -352,7 +354,7 @@ int sensors_judge(const struct conditions_item *item, const struct sensors_readi
     if (reading->is_met)
         return 0;
     if (item->limit_centi)
-        return judge_limit(item, reading->centi, ret_reason);
+        return check_limit(item, reading->centi, ret_reason);
     *ret_reason = reading->why;
     return SENSORS_NOT_NOW;
 }

@@ -1,18 +1,18 @@
-// sensors.h - what the kernel tells of power, load, heat, pressure and links, and what that means for a
-// condition (proto/conditions.h).
+// sensors.h - reads power, load, temperature, pressure and network state from the kernel, and evaluates job
+// conditions (proto/conditions.h) against them.
 //
-//   power        /sys/class/power_supply, without what powers a mouse or the like. Several batteries count by
-//                their size. A machine that lists no battery is on mains.
-//   load         the mean of the last minute, for all cores together
-//   temperature  the hottest of all thermal zones and hwmon inputs, but for those of disks that may sleep
-//   pressure     the share of the last ten seconds in which some task stood waiting
-//   link         operstate `up`, or `unknown` with a carrier, as tunnels have it. One that does not exist is
-//                down and no missing sensor: modems and tunnels are made when they connect.
-//   unmetered    there is a default route, and neither the best for IPv4 nor for IPv6 leads through a mobile
-//                modem or what the machine's owner calls metered. Only the main table is seen, and not what a
-//                tunnel itself goes through.
+//     power        /sys/class/power_supply, ignoring peripherals. Several batteries are weighted by
+//                  capacity. A machine without a battery is on mains power.
+//     load         the one-minute load average, for all cores together
+//     temperature  the maximum of all thermal zones and hwmon inputs, except disks, which may be asleep
+//     pressure     the share of the last ten seconds in which some task was stalled (PSI)
+//     link         operstate `up`, or `unknown` with a carrier, as for tunnels. A missing interface counts
+//                  as down, because modems and tunnels are created when they connect.
+//     unmetered    a default route exists, and neither the best IPv4 nor the best IPv6 one uses a mobile
+//                  modem or an interface configured as metered. Only the main routing table is read, and
+//                  the interface beneath a tunnel is not considered.
 //
-// Reading asks drivers, which may take their time: see readings.h.
+// Reading calls into drivers and may block; see readings.h.
 #ifndef NODE_IO_RUNNER_WHEN_SENSORS_H
 #define NODE_IO_RUNNER_WHEN_SENSORS_H
 
@@ -22,28 +22,29 @@
 
 enum {
     SENSORS_NOT_NOW = 1,
-    SENSORS_MISSING, // this machine cannot tell
+    SENSORS_MISSING, // this machine has no such sensor
 };
 enum { SENSORS_METERED_COUNT_MAX = 16 };
 
-struct sensors_machine { // texts are borrowed
-    const char *root;    // before /sys and /proc; NULL: nothing
+struct sensors_machine { // strings are borrowed
+    const char *root;    // prefix for /sys and /proc, or NULL
     const char *metered[SENSORS_METERED_COUNT_MAX];
     size_t metered_count;
 };
 
 struct sensors_reading {
-    const char *missing; // static: what the machine lacks; NULL: nothing
-    bool is_met;         // whatever the limit: on mains, up, unmetered
-    int64_t centi;       // of a kind that has a limit
-    struct reason why;   // of a kind that has none, when it is not met
+    const char *missing; // static name of the missing sensor, or NULL
+    bool is_met;         // the condition holds regardless of any limit (on mains, up, unmetered)
+    int64_t centi;       // measured value in hundredths, for kinds that have a limit
+    struct reason why;   // why a condition without a limit is not met
 };
 
-// Of any kind but a command. `link` counts for CONDITIONS_LINK alone.
+// Reads the sensor for any kind of condition except a command. `link` is used only for CONDITIONS_LINK.
 struct sensors_reading sensors_read(const struct sensors_machine *machine, enum conditions_kind kind,
                                     const char *link);
-// 0: it holds. Else SENSORS_NOT_NOW or SENSORS_MISSING, and a reason for people that has the reading.
-int sensors_judge(const struct conditions_item *item, const struct sensors_reading *reading,
-                  struct reason *ret_reason) WARN_UNUSED;
+// Returns 0 if the condition holds. Otherwise returns SENSORS_NOT_NOW or SENSORS_MISSING, with a reason that
+// includes the reading.
+int sensors_evaluate(const struct conditions_item *item, const struct sensors_reading *reading,
+                     struct reason *ret_reason) WARN_UNUSED;
 
 #endif

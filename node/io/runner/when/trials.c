@@ -12,15 +12,15 @@
 
 struct trials_item {
     struct run_id id;
-    struct starters_item *starting; // borrowed; NULL once that is done
-    pid_t pid;                      // 0: not yet, or no more
-    bool is_late;                   // its time was up
-    uint64_t until_ms;              // monotonic: it is killed then, or its answer forgotten
-    struct reason failure;          // "": none
-    bool is_told;
+    struct starters_item *starting; // borrowed; the pending spawn, or NULL once it is done
+    pid_t pid;                      // 0 before the command starts and after it ends
+    bool has_timed_out;             // the command exceeded its time limit
+    uint64_t until_ms;              // monotonic time to kill the command or discard its result
+    struct reason failure;          // why the condition failed, or empty
+    bool is_reported;
 };
 
-static bool is_over(const struct trials_item *item)
+static bool has_finished(const struct trials_item *item)
 {
     return !item->starting && !item->pid;
 }
@@ -28,7 +28,7 @@ static bool is_over(const struct trials_item *item)
 static void stop(const struct trials_item *item)
 {
     if (item->starting)
-        starters_give_up(item->starting);
+        starters_cancel(item->starting);
     else if (item->pid)
         kill(-item->pid, SIGKILL);
 }
@@ -65,60 +65,61 @@ void trials_tick(struct trials *trials, uint64_t now_ms)
         struct trials_item *item = &trials->items[i];
         if (now_ms < item->until_ms)
             continue;
-        if (is_over(item)) {
+        if (has_finished(item)) {
             *item = trials->items[--trials->count];
             continue;
         }
-        item->is_late = true;
+        item->has_timed_out = true;
         item->failure = reason_make(REASON_CONDITION_TIMEOUT, TRIALS_LIMIT_MS);
         stop(item);
     }
 }
 
-int trials_ask(struct trials *trials, const struct run_id *id, uint64_t now_ms, struct reason *ret_reason)
+int trials_poll(struct trials *trials, const struct run_id *id, uint64_t now_ms, struct reason *ret_reason)
 {
     trials_tick(trials, now_ms);
     struct trials_item *item = find(trials, id);
     if (!item)
-        return trials->count < TRIALS_COUNT_MAX ? TRIALS_UNKNOWN : TRIALS_OPEN;
-    if (!is_over(item) && !item->is_late) // what hangs in the kernel may outlive its KILL
-        return TRIALS_OPEN;
+        return trials->count < TRIALS_COUNT_MAX ? TRIALS_UNKNOWN : TRIALS_PENDING;
+    // A timed-out command fails at once, since it may be stuck in the kernel despite SIGKILL
+    if (!has_finished(item) && !item->has_timed_out)
+        return TRIALS_PENDING;
     if (!item->failure.packed[0]) {
         *item = trials->items[--trials->count];
         return 0;
     }
-    if (!item->is_told)
-        item->until_ms = now_ms + TRIALS_REST_MS;
-    item->is_told = true;
+    if (!item->is_reported)
+        item->until_ms = now_ms + TRIALS_RETRY_MS;
+    item->is_reported = true;
     *ret_reason = item->failure;
     return TRIALS_FAILED;
 }
 
-static void end(struct trials_item *item)
+static void finish(struct trials_item *item)
 {
     item->pid = 0;
-    item->until_ms = clock_now_ms() + (item->is_told ? TRIALS_REST_MS : TRIALS_KEEP_MS);
+    item->until_ms = clock_now_ms() + (item->is_reported ? TRIALS_RETRY_MS : TRIALS_KEEP_MS);
 }
 
-static void end_unstarted(struct trials_item *item, const char *why)
+static void fail_start(struct trials_item *item, const char *why)
 {
     item->failure = reason_make(REASON_CONDITION_NOT_STARTED, why);
-    end(item);
+    finish(item);
 }
 
-void trials_begin(struct trials *trials, struct starters *starters, const struct run_id *id,
+void trials_start(struct trials *trials, struct starters *starters, const struct run_id *id,
                   const struct spawn_request *request)
 {
     struct trials_item *item = APPEND(trials->items, trials->count, trials->capacity);
     *item = (struct trials_item){.id = *id, .until_ms = clock_now_ms() + TRIALS_LIMIT_MS};
     struct spawn_pipes pipes;
-    if (spawn_open_silence(&pipes))
+    if (spawn_open_null(&pipes))
         item->starting = starters_add(starters, id, request, &pipes);
     else
-        end_unstarted(item, reason_make(REASON_START_ERROR, strerror(errno)).packed);
+        fail_start(item, reason_make(REASON_START_ERROR, strerror(errno)).packed);
 }
 
-bool trials_settle(struct trials *trials, const struct starters_done *done)
+bool trials_spawned(struct trials *trials, const struct starters_result *done)
 {
     struct trials_item *item = find(trials, &done->run);
     if (!item)
@@ -127,7 +128,7 @@ bool trials_settle(struct trials *trials, const struct starters_done *done)
     if (done->is_started)
         item->pid = done->pid;
     else
-        end_unstarted(item, done->reason.packed);
+        fail_start(item, done->reason.packed);
     return true;
 }
 
@@ -142,13 +143,13 @@ bool trials_reap(struct trials *trials, pid_t pid)
     int status = 0;
     if (!item)
         return false;
-    stop(item); // until it is reaped the number of its group is nobody else's
+    stop(item); // kill the group before reaping its leader, while the group id cannot be reused
     if (waitpid(pid, &status, 0) != pid)
         return true;
-    if (!item->is_late && WIFSIGNALED(status))
+    if (!item->has_timed_out && WIFSIGNALED(status))
         item->failure = reason_make(REASON_CONDITION_SIGNAL, WTERMSIG(status));
-    else if (!item->is_late && WEXITSTATUS(status))
+    else if (!item->has_timed_out && WEXITSTATUS(status))
         item->failure = reason_make(REASON_CONDITION_EXIT, WEXITSTATUS(status));
-    end(item);
+    finish(item);
     return true;
 }

@@ -1,10 +1,10 @@
-// trials.h - commands that say whether a run may start: `when: {command: ...}`.
+// trials.h - runs condition commands (`when: {command: ...}`), which decide whether a run may start.
 //
-//   trials_begin --> being started --> going on --> over --> asked for --> (gone)
+//     trials_start --> starting --> running --> finished --> result queried --> (removed)
 //
-// A trial is started as a run's command is (exec/starters.h), says nothing to anybody, and is killed with its
-// process group after TRIALS_LIMIT_MS. Nobody waits for it and it starts nothing: the next START of its run
-// finds the answer. It is no attempt, so the journal knows nothing of it.
+// A condition command is spawned like a job's command (exec/starters.h). Its output is discarded, and its
+// process group is killed after TRIALS_LIMIT_MS. The runner does not wait for it: the next START of the same
+// run picks up the result. It is not an attempt, so it is not journaled.
 #ifndef NODE_IO_RUNNER_WHEN_TRIALS_H
 #define NODE_IO_RUNNER_WHEN_TRIALS_H
 
@@ -14,13 +14,13 @@
 
 enum {
     TRIALS_FAILED = 1,
-    TRIALS_OPEN,    // ask again soon
-    TRIALS_UNKNOWN, // none was begun, and there is room for one
+    TRIALS_PENDING, // no result yet; ask again soon
+    TRIALS_UNKNOWN, // not started yet, and a slot is free
 };
 enum {
     TRIALS_LIMIT_MS = 10000,
-    TRIALS_KEEP_MS = 5000, // an answer that nobody asks for
-    TRIALS_REST_MS = 900,  // a failure stands so long, however often it is asked for
+    TRIALS_KEEP_MS = 5000, // how long an unqueried result is kept
+    TRIALS_RETRY_MS = 900, // how long a failure is cached after it is first reported
     TRIALS_COUNT_MAX = 64,
 };
 
@@ -29,19 +29,22 @@ struct trials {
     size_t count, capacity;
 };
 
-void trials_deinit(struct trials *trials); // kills what goes on; safe on a zeroed one
+void trials_deinit(struct trials *trials); // kills running commands; safe on a zeroed struct
 
-// What a trial for this run by this definition is known by. No run has that id.
+// Returns the id of the condition command for a run and definition. It differs from every run id.
 struct run_id trials_id(const struct run_id *run, const struct hash *definition);
-// 0: it succeeded, which is said once. Else TRIALS_FAILED with a reason, TRIALS_OPEN or TRIALS_UNKNOWN.
-int trials_ask(struct trials *trials, const struct run_id *id, uint64_t now_ms,
-               struct reason *ret_reason) WARN_UNUSED;
-void trials_begin(struct trials *trials, struct starters *starters, const struct run_id *id,
+// Returns 0 if the command succeeded, and consumes that result. Otherwise returns TRIALS_FAILED with a
+// reason, TRIALS_PENDING or TRIALS_UNKNOWN.
+int trials_poll(struct trials *trials, const struct run_id *id, uint64_t now_ms,
+                struct reason *ret_reason) WARN_UNUSED;
+void trials_start(struct trials *trials, struct starters *starters, const struct run_id *id,
                   const struct spawn_request *request);
 
-bool trials_settle(struct trials *trials, const struct starters_done *done); // false: it is no trial
+// Returns false if `done` is not a condition command
+bool trials_spawned(struct trials *trials, const struct starters_result *done);
 bool trials_has(const struct trials *trials, pid_t pid);
-bool trials_reap(struct trials *trials, pid_t pid); // of a child that has ended; false: it is no trial
+// Reaps an exited child; false if it is not a condition command
+bool trials_reap(struct trials *trials, pid_t pid);
 void trials_tick(struct trials *trials, uint64_t now_ms);
 
 #endif
