@@ -15,7 +15,7 @@ option(KATYDID_WERROR "treat warnings as errors" OFF)
 option(KATYDID_COVERAGE "line coverage for gcovr" OFF)
 option(KATYDID_FUZZ "libFuzzer drivers (clang only)" OFF)
 
-include(house) # the interface target `house`: warning, hardening and sanitizer flags
+include(build_flags) # the interface target `build_flags`: warning, hardening and sanitizer flags
 include(packages) # system libraries, as PkgConfig:: targets
 include(protobuf) # protobuf_c_library(): compiles generated code without our warning flags
 
@@ -25,7 +25,7 @@ file(GLOB_RECURSE proto_sources CONFIGURE_DEPENDS proto/*.c)
 file(GLOB_RECURSE proto_messages CONFIGURE_DEPENDS proto/*.proto)
 add_library(proto STATIC ${proto_sources})
 protobuf_c_library(proto_generated ${proto_messages})
-target_link_libraries(proto PUBLIC house PkgConfig::sodium PRIVATE proto_generated PkgConfig::protobuf_c)
+target_link_libraries(proto PUBLIC build_flags PkgConfig::sodium PRIVATE proto_generated PkgConfig::protobuf_c)
 
 file(GLOB_RECURSE crdt_sources CONFIGURE_DEPENDS crdt/*.c)
 add_library(crdt STATIC ${crdt_sources})
@@ -44,7 +44,7 @@ include(page) # the web page, as the library `page`
 file(GLOB_RECURSE io_sources CONFIGURE_DEPENDS node/os/*.c node/runner/*.c node/io/*.c)
 add_library(io STATIC ${io_sources})
 target_compile_definitions(io PRIVATE _GNU_SOURCE KATYDID_VERSION="${PROJECT_VERSION}")
-# The agent distrusts a clock that is earlier than the build time (node/core/self/clock.h). Reproducible builds set that
+# The agent distrusts a clock that is earlier than the build time (node/core/clock/clock_trust.h). Reproducible builds set that
 # time with SOURCE_DATE_EPOCH.
 if(DEFINED ENV{SOURCE_DATE_EPOCH})
     set(built_s "$ENV{SOURCE_DATE_EPOCH}")
@@ -63,7 +63,7 @@ target_link_libraries(cli PUBLIC core io PRIVATE PkgConfig::yaml PkgConfig::jans
 add_executable(katydid node/main.c)
 target_compile_definitions(katydid PRIVATE _GNU_SOURCE)
 target_link_libraries(katydid PRIVATE cli io)
-# If the linker supports it, group the functions that an idle agent runs, to reduce resident memory (node/io/memory.h).
+# If the linker supports it, group the functions that an idle agent runs, to reduce resident memory (node/os/memory.h).
 set(packaging "${CMAKE_SOURCE_DIR}/tools/packaging")
 set(ordering "LINKER:--symbol-ordering-file=${packaging}/idle.txt,--no-warn-symbol-ordering")
 check_linker_flag(C "${ordering}" orders_functions)

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "proto/sorted.h"
+#include "proto/base/sorted.h"
 
 // --- sorted arrays -----------------------------------------------------------
 

@@ -3,8 +3,8 @@
 #define CRDT_DIRECTORY_RECORD_H
 
 #include "crdt/tree.h"
-#include "proto/authority.h"
-#include "proto/envelope.h"
+#include "proto/record/authority.h"
+#include "proto/record/envelope.h"
 
 struct directory_record {
     struct tree_node by_id; // must be the first member

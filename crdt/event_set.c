@@ -4,8 +4,8 @@
 
 #include "crdt/permission.h"
 #include "crdt/scope.h"
-#include "crdt/stamp.h"
-#include "proto/sorted.h"
+#include "crdt/hlc_stamp.h"
+#include "proto/base/sorted.h"
 
 enum { MINUTE_MS = 60000 };
 

@@ -15,8 +15,8 @@
 #define CRDT_EVENT_SET_H
 
 #include "crdt/directory.h"
-#include "proto/change.h"
-#include "proto/name.h"
+#include "proto/record/change.h"
+#include "proto/base/name.h"
 
 enum { EVENT_SET_SIGNER_COUNT_MAX = LIMIT_EVENT_COUNT_MAX / 4 };
 

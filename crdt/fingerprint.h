@@ -12,7 +12,7 @@
 #ifndef CRDT_FINGERPRINT_H
 #define CRDT_FINGERPRINT_H
 
-#include "proto/ids.h"
+#include "proto/base/ids.h"
 
 struct fingerprint { // a zeroed struct is the empty set
     uint64_t sum[4]; // least significant word first

@@ -1,7 +1,7 @@
 #include "crdt/permission.h"
 
 #include "crdt/scope.h"
-#include "crdt/stamp.h"
+#include "crdt/hlc_stamp.h"
 
 static bool grant_covers(const struct authority_log_grant *grant, const struct permission_request *request)
 {

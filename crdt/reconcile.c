@@ -2,7 +2,7 @@
 
 #include "crdt/fingerprint.h"
 #include "crdt/reconcile_wire.h"
-#include "proto/sorted.h"
+#include "proto/base/sorted.h"
 
 #include <string.h>
 

@@ -11,14 +11,14 @@
 // The full fingerprints in pings decide whether an exchange is needed. New records are cheap to find because
 // the first message splits the newest end most finely. An empty set costs one message.
 //
-// tests/unit/test_reconcile.c measures the traffic. Source: Meyer, "Range-Based Set Reconciliation", SRDS
+// tests/unit/crdt/test_reconcile.c measures the traffic. Source: Meyer, "Range-Based Set Reconciliation", SRDS
 // 2023, and negentropy. Our changes: salted short ids, truncated bounds and want lists.
 #ifndef CRDT_RECONCILE_H
 #define CRDT_RECONCILE_H
 
 #include "crdt/record_queue.h"
-#include "proto/ids.h"
-#include "proto/limits.h"
+#include "proto/base/ids.h"
+#include "proto/base/limits.h"
 
 struct reconcile_item {
     uint64_t stamp;
@@ -37,7 +37,7 @@ enum {
     RECONCILE_LIST_COUNT = 32, // ranges with fewer items than this are sent as a list
 };
 
-// Compares two struct reconcile_item, for qsort and proto/sorted.h.
+// Compares two struct reconcile_item, for qsort and proto/base/sorted.h.
 int reconcile_item_compare(const void *left, const void *right);
 
 // Appends the opening message, at most LIMIT_STREAM_FRAME_SIZE_MAX bytes, to `out`. Use a fresh random `salt`

@@ -2,7 +2,7 @@
 #ifndef CRDT_RECORD_QUEUE_H
 #define CRDT_RECORD_QUEUE_H
 
-#include "proto/ids.h"
+#include "proto/base/ids.h"
 
 struct record_queue {      // a zeroed struct is an empty queue
     struct record_id *ids; // owned

@@ -1,6 +1,6 @@
 #include "crdt/table.h"
 
-#include "crdt/stamp.h"
+#include "crdt/hlc_stamp.h"
 
 #include <stdlib.h>
 

@@ -1,6 +1,6 @@
 #include "crdt/table_job.h"
 
-#include "crdt/stamp.h"
+#include "crdt/hlc_stamp.h"
 
 #include <stdlib.h>
 #include <string.h>

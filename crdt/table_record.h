@@ -8,8 +8,8 @@
 #include "crdt/fingerprint.h"
 #include "crdt/permission.h"
 #include "crdt/tree.h"
-#include "proto/change.h"
-#include "proto/definition.h"
+#include "proto/record/change.h"
+#include "proto/record/definition.h"
 
 enum table_record_kind {
     TABLE_RECORD_DEFINITION = 1,

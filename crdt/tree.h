@@ -8,7 +8,7 @@
 #ifndef CRDT_TREE_H
 #define CRDT_TREE_H
 
-#include "proto/base.h"
+#include "proto/base/base.h"
 
 struct tree_node {
     struct tree_node *left;

@@ -2,7 +2,7 @@
 
 #include <stdlib.h>
 
-#include "proto/sorted.h"
+#include "proto/base/sorted.h"
 
 enum {
     SET_MS = 50,         // a larger gap between elapsed wall and monotonic time means the clock was set

@@ -7,7 +7,7 @@
 #ifndef GOSSIP_CLOCK_OFFSET_H
 #define GOSSIP_CLOCK_OFFSET_H
 
-#include "proto/base.h"
+#include "proto/base/base.h"
 
 struct clock_offset {
     int64_t offset_ms; // the peer's clock minus ours

@@ -1,8 +1,8 @@
 #include "gossip/gossip.h"
 
-#include "gossip/courier.h"
-#include "gossip/introducer.h"
-#include "gossip/judge.h"
+#include "gossip/packet_builder.h"
+#include "gossip/bootstrap.h"
+#include "gossip/failure_detector.h"
 #include "gossip/state.h"
 
 #include <stdlib.h>

@@ -1,8 +1,8 @@
 // gossip_receive.c - decodes incoming gossip packets and dispatches their contents.
-#include "gossip/courier.h"
-#include "gossip/judge.h"
+#include "gossip/packet_builder.h"
+#include "gossip/failure_detector.h"
 #include "gossip/state.h"
-#include "proto/envelope.h"
+#include "proto/record/envelope.h"
 
 enum { SEEN_MS = 5000 };
 

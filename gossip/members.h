@@ -1,7 +1,7 @@
 // members.h - the SWIM member list: all nodes of the fleet and their states as seen by this node.
 //
 // Members are sorted by id, so all nodes iterate alike. States are decided locally; a member's signed claims
-// about itself arrive through gossip/claims.h. Two flags are separate from the state. `answered` means that
+// about itself arrive through gossip/member_claims.h. Two flags are separate from the state. `answered` means that
 // the member has acknowledged one of our pings since this process started or resumed. `heard` (or
 // "confirmed") also accepts a recent ack reported by a trusted member. Only members that have answered can be
 // suspected, and only confirmed members count as owners or replicas.
@@ -25,8 +25,8 @@
 #include "gossip/roundtrip.h"
 #include "gossip/suspicion.h"
 #include "gossip/timers.h"
-#include "proto/member.h"
-#include "proto/packet.h"
+#include "proto/record/member.h"
+#include "proto/peer/gossip_packet.h"
 
 enum members_state { MEMBERS_ALIVE, MEMBERS_SUSPECT, MEMBERS_DEAD, MEMBERS_LEFT, MEMBERS_STATE_COUNT };
 

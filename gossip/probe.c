@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "proto/sorted.h"
+#include "proto/base/sorted.h"
 
 void probe_init(struct probe *probe, struct members *members, struct random *random, uint64_t interval_ms,
                 uint64_t now_ms)
@@ -297,7 +297,7 @@ static void probe_one(struct probe *probe, struct probe_time time)
             continue;
         }
         struct members_node *node = members_find(probe->members, &probe->order[probe->order_next++]);
-        // Unconfirmed members are probed on a separate schedule (gossip/judge.h).
+        // Unconfirmed members are probed on a separate schedule (gossip/failure_detector.h).
         if (!node || !members_is_counted(node) || members_is_self(probe->members, node) ||
             probe_is_pending(probe, &node->id))
             continue;

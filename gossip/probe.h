@@ -3,7 +3,7 @@
 // One member is probed per interval, in shuffled round-robin order, so each is probed within 2 N - 1
 // intervals (Das et al. 2002, section 4.3). If the ping times out, three helpers are asked to ping the
 // target. The ping is also repeated as a small packet to another address, and over a stream in case UDP is
-// blocked. Any ack ends the probe; otherwise the failure goes to the failure detector (gossip/judge.h).
+// blocked. Any ack ends the probe; otherwise the failure goes to the failure detector (gossip/failure_detector.h).
 // Helpers that get no answer return a signed suspicion, which is used only if the probe fails. A stream may
 // first have to connect, so its ack is still accepted for a while after the failure.
 // A member that has never answered may still be starting, so its first timeout causes only one more ping.

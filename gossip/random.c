@@ -1,6 +1,6 @@
 #include "gossip/random.h"
 
-#include "proto/bytes.h"
+#include "proto/base/bytes.h"
 
 #include <sodium.h>
 #include <string.h>

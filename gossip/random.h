@@ -5,7 +5,7 @@
 #ifndef GOSSIP_RANDOM_H
 #define GOSSIP_RANDOM_H
 
-#include "proto/base.h"
+#include "proto/base/base.h"
 
 enum { RANDOM_SEED_SIZE = 32 };
 

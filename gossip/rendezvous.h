@@ -8,11 +8,11 @@
 // Source: Thaler & Ravishankar 1998; weighted form by Schindelhauer & Schomaker, score = weight / -ln(hash).
 // We use only integers so that all machines get identical results: -log2 of the hash in units of 2^-32
 // (bitwise logarithm, Turner 2010), and a 64-bit fixed-point quotient. Test vectors:
-// tests/unit/test_rendezvous.c.
+// tests/unit/gossip/test_rendezvous.c.
 #ifndef GOSSIP_RENDEZVOUS_H
 #define GOSSIP_RENDEZVOUS_H
 
-#include "proto/ids.h"
+#include "proto/base/ids.h"
 
 struct rendezvous_node {
     struct node_id id;

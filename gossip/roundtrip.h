@@ -6,7 +6,7 @@
 #ifndef GOSSIP_ROUNDTRIP_H
 #define GOSSIP_ROUNDTRIP_H
 
-#include "proto/base.h"
+#include "proto/base/base.h"
 
 struct roundtrip {
     uint32_t mean_eighths;      // smoothed RTT in 1/8 ms

@@ -8,7 +8,7 @@
 #ifndef GOSSIP_SUSPICION_H
 #define GOSSIP_SUSPICION_H
 
-#include "proto/base.h"
+#include "proto/base/base.h"
 
 enum {
     SUSPICION_ACCUSER_COUNT_MAX = 3, // further accusers do not shorten the timeout

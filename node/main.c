@@ -1,6 +1,6 @@
 // main.c - the entry point of the katydid binary; passes argv to command_main().
 #include "node/cli/command.h"
-#include "proto/reason.h"
+#include "proto/reason/reason.h"
 
 #include <stdlib.h>
 

@@ -4,7 +4,7 @@
 #ifndef NODE_CLI_COMMAND_H
 #define NODE_CLI_COMMAND_H
 
-#include "proto/bytes.h"
+#include "proto/base/bytes.h"
 
 enum command_status { // exit code of the process; see `katydid help exit-codes`
     COMMAND_DONE = 0,

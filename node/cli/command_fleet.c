@@ -1,7 +1,7 @@
 // The command table: nodes, keys and the agent.
 #include "node/cli/command_group.h"
 #include "node/cli/commands.h"
-#include "proto/limits.h"
+#include "proto/base/limits.h"
 
 static const struct command_option INIT[] = {
     {"name", "NAME", .help = "the name of this node", .default_text = "the host name"},

@@ -6,7 +6,7 @@
 #define NODE_CLI_COMMAND_GROUP_H
 
 #include "node/cli/command.h"
-#include "proto/base.h"
+#include "proto/base/base.h"
 
 // One row of the table. `min` and `max` bound the number of arguments; further members follow by name.
 #define COMMAND(word, handler, usage, min, max, summary, ...)                                                \

@@ -1,8 +1,8 @@
 // The command table: commands that define, change and start jobs.
 #include "node/cli/command_group.h"
 #include "node/cli/commands.h"
-#include "node/cli/job/crontab_dialect.h"
-#include "node/cli/job/job_keys.h"
+#include "node/cli/import/cron/crontab_dialect.h"
+#include "node/cli/jobfile/job_keys.h"
 
 #define PRINT_RECORDS                                                                                        \
     {                                                                                                        \

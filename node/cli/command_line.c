@@ -5,7 +5,7 @@
 
 #include "node/cli/nearest.h"
 #include "node/cli/output/print.h"
-#include "proto/base.h"
+#include "proto/base/base.h"
 
 enum {
     OPTION_COUNT_MAX = 128,

@@ -6,8 +6,8 @@
 #include "node/cli/commands.h"
 #include "node/cli/output/print.h"
 #include "node/io/daemon.h"
-#include "node/io/runner/sandbox/child.h"
-#include "node/io/watch/watch.h"
+#include "node/runner/sandbox/network_child.h"
+#include "node/runner/watch/watch.h"
 
 static const struct command_group *const GROUPS[] = {&command_fleet, &command_jobs, &command_history,
                                                      &command_program};

@@ -7,13 +7,13 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "node/cli/agent/client.h"
-#include "node/cli/agent/place.h"
+#include "node/cli/client/client.h"
+#include "node/cli/client/location.h"
 #include "node/cli/commands.h"
 #include "node/cli/help_topics.h"
 #include "node/cli/output/print.h"
-#include "proto/base.h"
-#include "proto/name.h"
+#include "proto/base/base.h"
+#include "proto/base/name.h"
 
 enum { TIMEOUT_MS = 2000 }; // short, because the user is waiting after pressing Tab
 

@@ -4,9 +4,9 @@
 
 #include "node/cli/commands.h"
 #include "node/cli/help_topics.h"
-#include "node/cli/job/job_keys.h"
+#include "node/cli/jobfile/job_keys.h"
 #include "node/cli/nearest.h"
-#include "node/cli/output/document.h"
+#include "node/cli/output/json_output.h"
 #include "node/cli/output/print.h"
 #include "node/cli/output/terminal.h"
 #include "node/cli/output/wrap.h"

@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "node/cli/job/job_keys.h"
+#include "node/cli/jobfile/job_keys.h"
 
 static const struct command_option TRIGGERS[] = {
     {"--cron EXPR",

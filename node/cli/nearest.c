@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "proto/base.h"
+#include "proto/base/base.h"
 
 // Terms from other programs, each with katydid's equivalent. The first pair whose `ours` is among the known
 // words is used.

@@ -93,7 +93,7 @@ struct effect_query {
     // Maximum due times, segments, entries or names; IDS counts items and completes the last due time
     uint32_t limit;
     uint32_t keep_runs; // IDS, DIGESTS: only this many of the newest due times, or 0 for no limit
-    uint8_t windows;    // IDS: number of newest windows to cover (proto/message.h)
+    uint8_t windows;    // IDS: number of newest windows to cover (proto/peer/message.h)
     bool failed;        // return only finished due times that never succeeded
 };
 

@@ -4,7 +4,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "node/io/notice.h"
+#include "node/os/process_log.h"
 
 enum { FRAME_HEADER_SIZE = 4, READ_SIZE = 16 * 1024 };
 

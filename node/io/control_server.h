@@ -15,7 +15,7 @@
 #include <sys/types.h>
 #include <uv.h>
 
-#include "node/io/feed.h"
+#include "node/io/event_feed.h"
 
 enum {
     CONTROL_SERVER_PIECE_SIZE = 64 * 1024,

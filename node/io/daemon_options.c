@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "node/io/socket.h"
+#include "node/os/socket.h"
 
 struct list {
     const char *option;

@@ -2,9 +2,9 @@
 #ifndef NODE_IO_DAEMON_OPTIONS_H
 #define NODE_IO_DAEMON_OPTIONS_H
 
-#include "node/io/http/gate.h"
+#include "node/io/http/auth.h"
 #include "node/io/listen.h"
-#include "proto/resources.h"
+#include "proto/record/resources.h"
 
 struct daemon_options {
     struct listen_config wish;

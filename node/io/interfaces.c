@@ -6,7 +6,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "node/io/clock.h"
+#include "node/os/clock.h"
 
 static void notify(uv_timer_t *timer)
 {

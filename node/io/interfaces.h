@@ -9,7 +9,7 @@
 
 #include <uv.h>
 
-#include "proto/base.h"
+#include "proto/base/base.h"
 
 enum {
     INTERFACES_SETTLE_MS = 50,

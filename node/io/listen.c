@@ -5,9 +5,9 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "node/io/file.h"
-#include "node/io/notice.h"
-#include "node/io/socket.h"
+#include "node/os/file.h"
+#include "node/os/process_log.h"
+#include "node/os/socket.h"
 
 enum { PORT_TRIES = 8 };
 

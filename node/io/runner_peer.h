@@ -9,9 +9,9 @@
 
 #include <uv.h>
 
-#include "node/io/feed.h"
-#include "node/io/output.h"
-#include "node/io/runner/sandbox/link.h"
+#include "node/io/event_feed.h"
+#include "node/io/output_reader.h"
+#include "node/runner/sandbox/frame_link.h"
 
 enum {
     RUNNER_PEER_BEAT_MS = 1000,

@@ -6,8 +6,8 @@
 #include <string.h>
 #include <sys/socket.h>
 
-#include "node/io/clock.h"
-#include "node/io/socket.h"
+#include "node/os/clock.h"
+#include "node/os/socket.h"
 
 // Reads are small because libuv does up to 32 in a row. Verifying the signatures in that much data must not
 // block the loop for long.

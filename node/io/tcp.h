@@ -9,7 +9,7 @@
 
 #include <uv.h>
 
-#include "node/io/feed.h"
+#include "node/io/event_feed.h"
 
 enum {
     TCP_LISTENER_COUNT_MAX = 4 * LIMIT_ADDRESS_COUNT_MAX, // includes listeners that were closed again

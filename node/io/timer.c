@@ -4,7 +4,7 @@
 #include <sys/timerfd.h>
 #include <unistd.h>
 
-#include "node/io/clock.h"
+#include "node/os/clock.h"
 
 // A far-future deadline that stands for "never". The wall timer must stay armed to report clock changes.
 static const int64_t never_ms = 4102444800000LL * 4;

@@ -7,7 +7,7 @@
 
 #include <uv.h>
 
-#include "node/io/feed.h"
+#include "node/io/event_feed.h"
 
 struct timer_clock { // the timerfd of one clock
     struct timer *timer;

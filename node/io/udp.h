@@ -7,7 +7,7 @@
 
 #include <uv.h>
 
-#include "node/io/feed.h"
+#include "node/io/event_feed.h"
 
 enum {
     UDP_SOCKET_COUNT_MAX = 4 * LIMIT_ADDRESS_COUNT_MAX, // includes sockets that were closed again

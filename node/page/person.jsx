@@ -1,4 +1,4 @@
-// person.jsx - actions that need an operator's key, which only `katydid web` holds (node/cli/commands/web_person.h).
+// person.jsx - actions that need an operator's key, which only `katydid web` holds (node/cli/commands/history/web_signing.h).
 import { useState } from "preact/hooks";
 import { ask } from "./api.js";
 import { useQuery } from "./live.js";

@@ -18,7 +18,7 @@ import time
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 BUILD = os.path.join(ROOT, "build", "release")
 os.environ.setdefault("KATYDID_BINARY", os.path.join(BUILD, "katydid"))
-sys.path.insert(0, os.path.join(ROOT, "tests", "real"))
+sys.path.insert(0, os.path.join(ROOT, "tests", "real", "lib"))
 
 import fleet  # noqa: E402 (it reads KATYDID_BINARY)
 import history  # noqa: E402

@@ -18,9 +18,9 @@
 #include <uv.h>
 
 #include "node/core/event.h"
-#include "node/io/clock.h"
+#include "node/os/clock.h"
 #include "node/io/timer.h"
-#include "proto/heap.h"
+#include "proto/base/heap.h"
 
 struct bench {
     uv_loop_t loop;

@@ -12,11 +12,11 @@
 #include <string.h>
 #include <time.h>
 
-#include "node/core/calendar/calendar.h"
-#include "node/core/calendar/trigger.h"
-#include "node/core/calendar/trigger_error.h"
-#include "node/core/calendar/zone.h"
-#include "proto/limits.h"
+#include "node/calendar/calendar.h"
+#include "node/calendar/trigger.h"
+#include "node/calendar/trigger_error.h"
+#include "node/calendar/zone.h"
+#include "proto/base/limits.h"
 
 enum { REPEAT_COUNT = 5, START_COUNT_MAX = 200, ZONE_COUNT_MAX = 2000 };
 

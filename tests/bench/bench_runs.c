@@ -21,8 +21,8 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "node/io/runner/exec/environment.h"
-#include "node/io/runner/exec/spawn.h"
+#include "node/runner/exec/environment.h"
+#include "node/runner/exec/spawn.h"
 
 enum { IN_FLIGHT = 16, END_COUNT = 3 }; // three descriptors per command: stdout, stderr, pidfd
 

@@ -6,7 +6,7 @@ import threading
 import time
 
 import history
-import served
+import http_client
 import tables
 
 STREAM_COUNT, JOB_COUNT, SECONDS = 500, 20, 15
@@ -64,7 +64,7 @@ def measure(table, rounds):
     with tables.Agents() as agents:
         node = agents.node("one")
         node.init()
-        http = served.by_agent(node)
+        http = http_client.by_agent(node)
         for number in range(JOB_COUNT):
             node.add(f"tick-{number}", "--every", "1s", "--", "/bin/true")
         time.sleep(5)

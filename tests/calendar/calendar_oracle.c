@@ -11,10 +11,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "node/core/calendar/cron.h"
-#include "node/core/calendar/trigger_error.h"
-#include "node/core/calendar/zone.h"
-#include "tests/unit/support_zone.h"
+#include "node/calendar/cron.h"
+#include "node/calendar/trigger_error.h"
+#include "node/calendar/zone.h"
+#include "tests/unit/support/support_zone.h"
 
 enum {
     LINE_SIZE = 4096,

@@ -3,10 +3,10 @@
 #ifndef TESTS_CALENDAR_IS_DUE_H
 #define TESTS_CALENDAR_IS_DUE_H
 
-#include "node/core/calendar/at.h"
-#include "node/core/calendar/cron.h"
-#include "node/core/calendar/every.h"
-#include "proto/limits.h"
+#include "node/calendar/at.h"
+#include "node/calendar/cron.h"
+#include "node/calendar/every.h"
+#include "proto/base/limits.h"
 
 static inline bool at_is_due(const struct at *at, int64_t due_ms)
 {

@@ -6,13 +6,18 @@ import re
 import tree
 
 # The directories that each layer may include from; the first match applies. Other files (tests) may include anything.
+PURE = ("node/core/", "node/ledger/", "node/calendar/", "gossip/", "crdt/", "proto/")
 LAYERS = [
     ("proto/", ("proto/",)),
     ("crdt/", ("crdt/", "proto/")),
     ("gossip/", ("gossip/", "proto/")),
-    ("node/core/", ("node/core/", "gossip/", "crdt/", "proto/")),
-    ("node/io/", ("node/io/", "node/core/", "gossip/", "crdt/", "proto/")),
-    ("node/cli/", ("node/cli/", "node/io/", "node/core/", "gossip/", "crdt/", "proto/")),
+    ("node/calendar/", ("node/calendar/", "crdt/", "proto/")),
+    ("node/ledger/", ("node/ledger/", "node/calendar/", "node/core/event.h", "crdt/", "proto/")),
+    ("node/core/", PURE),
+    ("node/os/", ("node/os/", *PURE)),
+    ("node/runner/", ("node/runner/", "node/os/", *PURE)),
+    ("node/io/", ("node/io/", "node/runner/", "node/os/", *PURE)),
+    ("node/cli/", ("node/cli/", "node/io/", "node/runner/", "node/os/", *PURE)),
 ]
 INCLUDE = re.compile(r'\s*#\s*include\s+"([^"]+)"')
 
@@ -46,12 +51,12 @@ def self_test():
     planted = [
         ("gossip/a.c", '#include "crdt/table.h"'),
         ("proto/a.c", '#include "base.h"'),
-        ("node/core/a.c", '#include "node/io/clock.h"'),
-        ("node/core/a.c", '#include "proto/ledger.pb-c.h"'),
+        ("node/core/a.c", '#include "node/os/clock.h"'),
+        ("node/core/a.c", '#include "proto/record/ledger.pb-c.h"'),
     ]
     for path, line in planted:
         assert list(breaches_of(path, [line], {})), (path, line)
-    assert not list(breaches_of("crdt/a.c", ['#include "proto/base.h"'], {}))
+    assert not list(breaches_of("crdt/a.c", ['#include "proto/base/base.h"'], {}))
 
 
 def main():

@@ -19,27 +19,27 @@ import tree
 WRITERS = {
     "cursor": ["node/core/job/cursor.c"],
     "trigger_state": ["node/core/job/jobs.c", "node/core/intake/jobs_update.c"],
-    "trigger_drops": ["node/core/trigger/triggers.c", "node/core/trigger/event_trigger.c",
-                      "node/core/trigger/dependency_trigger.c"],
+    "trigger_drops": ["node/core/triggers/triggers.c", "node/core/triggers/event_trigger.c",
+                      "node/core/triggers/dependency_trigger.c"],
     "job": ["node/core/job/jobs.c", "node/core/intake/jobs_update.c"],
-    "job.run_count": ["node/core/run/runs.c"],
-    "job.has_open_fanout": ["node/core/schedule/whole.c"],
-    "job.is_sent_to_runner": ["node/core/schedule/launch.c"],
-    "job.stall": ["node/core/schedule/stall.c"],
-    "job.streak": ["node/core/schedule/self_pause.c"],
+    "job.run_count": ["node/core/run/local_runs.c"],
+    "job.has_open_fanout": ["node/core/scheduler/fanout.c"],
+    "job.is_sent_to_runner": ["node/core/scheduler/launch.c"],
+    "job.stall": ["node/core/scheduler/suspension.c"],
+    "job.streak": ["node/core/scheduler/self_pause.c"],
     "job_spec": ["node/core/intake/jobs_update.c"],
-    "job_events": ["node/core/trigger/triggers.c", "node/core/trigger/dependency_trigger.c"],
-    "job_pending_list": ["node/core/job/jobs.c", "node/core/schedule/schedule.c", "node/core/schedule/stall.c"],
-    "known": ["node/core/ledger/known.c"],
-    "tenure": ["node/core/job/tenure.c"],
-    "job_ranking": ["node/core/job/owner.c", "node/core/ownership/owner_follow.c"],
+    "job_events": ["node/core/triggers/triggers.c", "node/core/triggers/dependency_trigger.c"],
+    "job_pending_list": ["node/core/job/jobs.c", "node/core/scheduler/schedule.c", "node/core/scheduler/suspension.c"],
+    "known": ["node/ledger/attempts.c"],
+    "tenure": ["node/core/job/owner_state.c"],
+    "job_ranking": ["node/core/job/owner.c", "node/core/ownership/owner_update.c"],
     "job_takeover": ["node/core/ownership/takeover.c", "node/core/ownership/takeover_promise.c"],
     "job_outcomes": ["node/core/replication/ledger_writer.c"],
     "job_reported": ["node/core/api/api.c"],
-    "job_health": ["node/core/cause/health.c", "node/core/trigger/bulletin.c"],
+    "job_health": ["node/core/alerts/job_health.c", "node/core/alerts/health_report.c"],
 }
 # Not checked: this file assigns a whole temporary struct job that stands in for a retired schedule.
-EXEMPT = {"node/core/intake/past.c"}
+EXEMPT = {"node/core/ingest/retired_schedules.c"}
 CORE = "node/core/"
 STRUCT = re.compile(r"^struct (%s) \{(.*?)^\};" % "|".join(key for key in WRITERS if "." not in key), re.M | re.S)
 DECLARATION = re.compile(r"\s*(?:const )?(?:struct |enum )?(\w+) (.+)", re.S)

@@ -3,14 +3,14 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "node/core/calendar/cron.h"
-#include "node/core/calendar/shorthand.h"
-#include "node/core/calendar/text/dst_note.h"
-#include "node/core/calendar/text/explain.h"
-#include "node/core/calendar/trigger_error.h"
-#include "node/core/calendar/zone.h"
-#include "proto/limits.h"
-#include "proto/name.h"
+#include "node/calendar/cron.h"
+#include "node/calendar/shorthand.h"
+#include "node/calendar/text/dst_note.h"
+#include "node/calendar/text/explain.h"
+#include "node/calendar/trigger_error.h"
+#include "node/calendar/zone.h"
+#include "proto/base/limits.h"
+#include "proto/base/name.h"
 #include "tests/calendar/is_due.h"
 #include "tests/fuzz/fuzz.h"
 #include "tests/fuzz/rule_zone.h"

@@ -1,5 +1,5 @@
 // fuzz_definition.c - round-trips the bodies of job definitions.
-#include "proto/definition.h"
+#include "proto/record/definition.h"
 #include "tests/fuzz/fuzz.h"
 #include "tests/fuzz/round.h"
 

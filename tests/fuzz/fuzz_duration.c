@@ -3,8 +3,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "node/core/calendar/duration.h"
-#include "node/core/calendar/trigger_error.h"
+#include "node/calendar/duration.h"
+#include "node/calendar/trigger_error.h"
 #include "tests/fuzz/fuzz.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)

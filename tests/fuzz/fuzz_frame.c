@@ -1,5 +1,5 @@
 // fuzz_frame.c - checks that any runner frame is either rejected or encodes back to the same bytes.
-#include "proto/frame.h"
+#include "proto/local/runner_frame.h"
 #include "tests/fuzz/fuzz.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)

@@ -3,9 +3,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "node/core/calendar/instant.h"
-#include "node/core/calendar/trigger_error.h"
-#include "node/core/calendar/zone.h"
+#include "node/calendar/instant.h"
+#include "node/calendar/trigger_error.h"
+#include "node/calendar/zone.h"
 #include "tests/fuzz/fuzz.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)

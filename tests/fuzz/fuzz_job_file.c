@@ -2,9 +2,9 @@
 // re-import.
 #include <string.h>
 
-#include "node/cli/job/job_change.h"
-#include "node/cli/job/job_set.h"
-#include "node/cli/job/job_yaml.h"
+#include "node/cli/jobfile/job_change.h"
+#include "node/cli/jobfile/job_set.h"
+#include "node/cli/jobfile/job_yaml.h"
 #include "tests/fuzz/fuzz.h"
 
 static const struct job_schema_context CONTEXT = {.user = "ops", .user_hint = "", .now_ms = 1795694400000};

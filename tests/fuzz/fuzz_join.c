@@ -3,9 +3,9 @@
 // The records are a valid genesis and authority log, followed by arbitrary bodies signed by the root, an
 // operator, the inviting node or the joining node. If they are accepted, they must admit the joining node's
 // key through an authorized invite for its token.
-#include "node/cli/agent/newcomer.h"
-#include "proto/join.h"
-#include "proto/parcel.h"
+#include "node/cli/setup/join_verify.h"
+#include "proto/peer/join.h"
+#include "proto/record/record_batch.h"
 #include "tests/fuzz/fuzz.h"
 
 #include <string.h>

@@ -2,8 +2,8 @@
 // that the rest is an address in text form.
 #include <string.h>
 
-#include "proto/envelope.h"
-#include "proto/member.h"
+#include "proto/record/envelope.h"
+#include "proto/record/member.h"
 #include "tests/fuzz/fuzz.h"
 #include "tests/fuzz/round.h"
 

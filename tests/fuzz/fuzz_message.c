@@ -1,6 +1,6 @@
 // fuzz_message.c - passes the same input to the decoder of every peer message.
-#include "proto/message.h"
-#include "proto/permit_list.h"
+#include "proto/peer/message.h"
+#include "proto/peer/permit_list.h"
 
 #include <string.h>
 

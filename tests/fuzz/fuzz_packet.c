@@ -1,6 +1,6 @@
 // fuzz_packet.c - checks that any decrypted gossip packet is either rejected or encodes back to the same
 // bytes.
-#include "proto/packet.h"
+#include "proto/peer/gossip_packet.h"
 #include "tests/fuzz/fuzz.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)

@@ -5,8 +5,8 @@
 #include <string.h>
 
 #include "node/cli/output/local_time.h"
-#include "node/core/calendar/zone.h"
-#include "proto/reason.h"
+#include "node/calendar/zone.h"
+#include "proto/reason/reason.h"
 #include "tests/fuzz/fuzz.h"
 
 static bool is_text(const char *text)

@@ -1,6 +1,6 @@
 // fuzz_token.c - checks that any invite token, including arbitrary contents with a valid checksum, is either
 // rejected or survives a round trip.
-#include "proto/token.h"
+#include "proto/peer/invite_token.h"
 #include "tests/fuzz/fuzz.h"
 
 #include <string.h>

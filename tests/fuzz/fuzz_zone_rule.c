@@ -4,11 +4,11 @@
 // Under any rule, a daily cron expression must be due again within a week: DST cannot skip all of its times.
 #include <string.h>
 
-#include "node/core/calendar/cron.h"
-#include "node/core/calendar/text/dst_note.h"
-#include "node/core/calendar/trigger_error.h"
-#include "node/core/calendar/zone.h"
-#include "node/core/calendar/zone_rule.h"
+#include "node/calendar/cron.h"
+#include "node/calendar/text/dst_note.h"
+#include "node/calendar/trigger_error.h"
+#include "node/calendar/zone.h"
+#include "node/calendar/zone_rule.h"
 #include "tests/calendar/is_due.h"
 #include "tests/fuzz/fuzz.h"
 #include "tests/fuzz/rule_zone.h"

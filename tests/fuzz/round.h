@@ -5,7 +5,7 @@
 
 #include <stdlib.h>
 
-#include "proto/arena.h"
+#include "proto/base/arena.h"
 
 #define ROUND_END                                                                                            \
     assert(arena.used <= arena.ceiling);                                                                     \

@@ -2,7 +2,7 @@
 #ifndef TESTS_FUZZ_RULE_ZONE_H
 #define TESTS_FUZZ_RULE_ZONE_H
 
-#include "node/core/calendar/zone.h"
+#include "node/calendar/zone.h"
 
 static inline void rule_zone_add_block(struct buffer *file)
 {

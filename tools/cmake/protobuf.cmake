@@ -20,6 +20,6 @@ function(protobuf_c_library name)
     if(KATYDID_SANITIZE)
         target_compile_options(${name} PRIVATE -fsanitize=address)
     else()
-        target_compile_options(${name} PRIVATE -fPIE) # match `house`; not every compiler defaults to PIE
+        target_compile_options(${name} PRIVATE -fPIE) # match `build_flags`; not every compiler defaults to PIE
     endif()
 endfunction()

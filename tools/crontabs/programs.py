@@ -4,10 +4,10 @@ import os
 import subprocess
 import sys
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__)))), "tests", "real"))
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__)))), "tests", "real", "lib"))
 import booted  # noqa: E402
 import network  # noqa: E402
-import story  # noqa: E402
+import fleet_case  # noqa: E402
 
 PACKAGES = "cron sudo at exim4-daemon-light bsd-mailx iputils-ping"
 USER = "_ops"
@@ -21,7 +21,7 @@ LINES = {
 }
 
 
-class Programs(story.FleetCase):
+class Programs(fleet_case.FleetCase):
     network_kind = network.Namespaces
     system = "systemd"
 
@@ -57,4 +57,4 @@ class Programs(story.FleetCase):
 
 
 if __name__ == "__main__":
-    story.main()
+    fleet_case.main()

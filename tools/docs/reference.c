@@ -10,9 +10,9 @@
 #include <string.h>
 
 #include "node/cli/help_topics.h"
-#include "node/cli/job/job_keys.h"
+#include "node/cli/jobfile/job_keys.h"
 #include "node/cli/output/print.h"
-#include "node/core/calendar/duration.h"
+#include "node/calendar/duration.h"
 
 static const char VALUE_TYPES[] =
     "\n## Value types\n\n"

@@ -3,9 +3,9 @@ import sys
 
 import shell
 
-sys.path.insert(0, str(shell.ROOT / "tests/real"))
+sys.path.insert(0, str(shell.ROOT / "tests/real/lib"))
 import fleet
-import trio
+import three_nodes
 
 JOB_COUNT = 30
 TIMEOUT_S = 120  # emulators are slow
@@ -63,7 +63,7 @@ def check(binaries):
         for place, binary in binaries:
             nodes.append(start(machines, place, binary, nodes[-1] if nodes else None))
         for node in nodes:
-            fleet.wait_until(lambda: trio.alive_count(node) == len(nodes), TIMEOUT_S, f"{node} sees all")
+            fleet.wait_until(lambda: three_nodes.alive_count(node) == len(nodes), TIMEOUT_S, f"{node} sees all")
         jobs = "".join(f"  job-{number}: {{cron: '{number} 3 29 2 *', zone: Europe/Berlin, run: ['true']}}\n"
                        for number in range(JOB_COUNT))
         nodes[0].run("apply", "-", *fleet.USER, stdin=f"katydid: 1\njobs:\n{jobs}")

@@ -2,9 +2,9 @@
 
 #include <string.h>
 
-#include "node/cli/agent/last_run.h"
-#include "node/io/clock.h"
-#include "proto/reason.h"
+#include "node/cli/client/last_run.h"
+#include "node/os/clock.h"
+#include "proto/reason/reason.h"
 
 enum { READ_MS = 5000 }; // time limit for fetching the last line of a log
 

@@ -6,7 +6,7 @@
 #ifndef NODE_CLI_DOCTOR_FAIL_CHECK_H
 #define NODE_CLI_DOCTOR_FAIL_CHECK_H
 
-#include "node/cli/doctor/chart.h"
+#include "node/cli/doctor/job_facts.h"
 
 void fail_check_job(struct checkup *checkup, const struct chart *chart);
 

@@ -9,11 +9,11 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
-#include "node/cli/agent/manager.h"
-#include "node/cli/agent/option.h"
-#include "node/cli/job/wording.h"
-#include "node/io/file.h"
-#include "proto/text.h"
+#include "node/cli/setup/service_manager.h"
+#include "node/cli/options/option.h"
+#include "node/cli/import/import_text.h"
+#include "node/os/file.h"
+#include "proto/base/text.h"
 
 enum {
     // The disk is reported as low if free space is below both 256 MiB (the most that a node stores) and 1/20

@@ -2,7 +2,7 @@
 #ifndef NODE_CLI_DOCTOR_HOST_CHECK_H
 #define NODE_CLI_DOCTOR_HOST_CHECK_H
 
-#include "node/cli/doctor/checkup.h"
+#include "node/cli/doctor/doctor_context.h"
 
 // Reports that no agent is listening in the node's directory.
 void host_check_absent(struct checkup *checkup);

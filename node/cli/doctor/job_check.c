@@ -3,9 +3,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "node/cli/agent/queues.h"
+#include "node/cli/client/queues.h"
 #include "node/cli/doctor/fail_check.h"
-#include "node/cli/doctor/fire_check.h"
+#include "node/cli/doctor/not_run_check.h"
 #include "node/cli/doctor/late_check.h"
 #include "node/cli/doctor/log_check.h"
 

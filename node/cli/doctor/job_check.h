@@ -6,7 +6,7 @@
 #ifndef NODE_CLI_DOCTOR_JOB_CHECK_H
 #define NODE_CLI_DOCTOR_JOB_CHECK_H
 
-#include "node/cli/doctor/checkup.h"
+#include "node/cli/doctor/doctor_context.h"
 
 enum { JOB_CHECK_COUNT_MAX = 10 };
 

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "node/cli/output/turn.h"
+#include "node/cli/output/queue_row.h"
 
 enum {
     EVENT_WINDOW_MS = 100 * 1000, // a `why` query covers at least this much around the requested time

@@ -5,7 +5,7 @@
 #ifndef NODE_CLI_DOCTOR_LATE_CHECK_H
 #define NODE_CLI_DOCTOR_LATE_CHECK_H
 
-#include "node/cli/doctor/chart.h"
+#include "node/cli/doctor/job_facts.h"
 
 void late_check_job(struct checkup *checkup, const struct chart *chart);
 

@@ -5,7 +5,7 @@
 #ifndef NODE_CLI_DOCTOR_LOG_CHECK_H
 #define NODE_CLI_DOCTOR_LOG_CHECK_H
 
-#include "node/cli/doctor/chart.h"
+#include "node/cli/doctor/job_facts.h"
 
 void log_check_job(struct checkup *checkup, const struct chart *chart);
 

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "node/cli/agent/call.h"
+#include "node/cli/setup/tcp_client.h"
 #include "node/cli/doctor/host_check.h"
 
 enum { CLOCK_APART_MS = 2000 }; // largest tolerated offset from the median clock

@@ -6,7 +6,7 @@
 #ifndef NODE_CLI_DOCTOR_MEMBER_CHECK_H
 #define NODE_CLI_DOCTOR_MEMBER_CHECK_H
 
-#include "node/cli/doctor/checkup.h"
+#include "node/cli/doctor/doctor_context.h"
 
 void member_check_all(struct checkup *checkup); // Runs all node checks. Call checkup_fetch_members() first.
 

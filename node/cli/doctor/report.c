@@ -4,11 +4,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "node/cli/job/wording.h"
-#include "node/cli/output/document.h"
+#include "node/cli/import/import_text.h"
+#include "node/cli/output/json_output.h"
 #include "node/cli/output/terminal.h"
 #include "node/cli/output/wrap.h"
-#include "proto/text.h"
+#include "proto/base/text.h"
 
 enum {
     WIDTH = 80, // also in a pipe, because reports get pasted into mail

@@ -7,7 +7,7 @@
 #define NODE_CLI_DOCTOR_REPORT_H
 
 #include "node/cli/output/print.h"
-#include "proto/arena.h"
+#include "proto/base/arena.h"
 
 struct report_finding {
     const char *kind;  // string literal for scripts: "late", "not_fired", "failed", "log", ...

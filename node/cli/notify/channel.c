@@ -5,13 +5,13 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#include "node/cli/agent/option.h"
-#include "node/cli/agent/place.h"
-#include "node/cli/job/add_options.h"
+#include "node/cli/options/option.h"
+#include "node/cli/client/location.h"
+#include "node/cli/jobfile/add_options.h"
 #include "node/cli/notify/destination.h"
 #include "node/cli/output/print.h"
-#include "node/io/clock.h"
-#include "proto/text.h"
+#include "node/os/clock.h"
+#include "proto/base/text.h"
 
 #define COMMAND "exec \"$KATYDID_PROGRAM\" notify send"
 

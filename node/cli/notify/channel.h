@@ -1,14 +1,14 @@
 // channel.h - builds the job definition of an alert channel from the command line, and recognizes such jobs.
 //
 // An alert channel is an ordinary job in the namespace DEFINITION_CHANNELS. Alerts trigger it
-// (node/core/trigger/news_trigger.h), except for a heartbeat channel, which runs periodically. Its command is
+// (node/core/alerts/alert_trigger.h), except for a heartbeat channel, which runs periodically. Its command is
 // `katydid notify send`, which reads the destination from standard input. A channel can therefore be signed,
 // exported, paused, taken over and inspected like any other job.
 #ifndef NODE_CLI_NOTIFY_CHANNEL_H
 #define NODE_CLI_NOTIFY_CHANNEL_H
 
 #include "node/cli/command_line.h"
-#include "node/cli/job/job_schema.h"
+#include "node/cli/jobfile/job_schema.h"
 
 // Converts a channel name to its job name, "notify/NAME". Returns a command_status and prints errors to
 // stderr.

@@ -9,10 +9,10 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "node/cli/output/document.h"
+#include "node/cli/output/json_output.h"
 #include "node/cli/output/print.h"
-#include "node/io/clock.h"
-#include "node/io/file.h"
+#include "node/os/clock.h"
+#include "node/os/file.h"
 
 enum { CURL_TIMEOUT_S = 20 };
 

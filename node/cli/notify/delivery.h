@@ -6,7 +6,7 @@
 #define NODE_CLI_NOTIFY_DELIVERY_H
 
 #include "node/cli/notify/destination.h"
-#include "node/cli/notify/letter.h"
+#include "node/cli/notify/alert_message.h"
 
 enum { DELIVERY_ANSWER_ROOM = 256 };
 

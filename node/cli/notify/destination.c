@@ -4,8 +4,8 @@
 #include <string.h>
 
 #include "node/cli/output/print.h"
-#include "node/io/file.h"
-#include "proto/text.h"
+#include "node/os/file.h"
+#include "proto/base/text.h"
 
 #define LETTERS "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789"
 

@@ -10,7 +10,7 @@
 #ifndef NODE_CLI_NOTIFY_DESTINATION_H
 #define NODE_CLI_NOTIFY_DESTINATION_H
 
-#include "proto/bytes.h"
+#include "proto/base/bytes.h"
 
 enum {
     DESTINATION_ROOM = 1024,

@@ -3,8 +3,8 @@
 #define NODE_CLI_OUTPUT_LOCAL_TIME_H
 
 #include "node/cli/output/print.h"
-#include "node/core/calendar/zone.h"
-#include "proto/reason.h"
+#include "node/calendar/zone.h"
+#include "proto/reason/reason.h"
 
 // Formats a time as "Sun 02:30" if it is within six days of now, or else as "Sun 2026-11-22 02:30". Seconds
 // appear only if they are not zero. Returns "-" if `at_ms` is 0.

@@ -6,9 +6,9 @@
 #define NODE_CLI_OUTPUT_PRINT_H
 
 #include "node/cli/command.h"
-#include "proto/bytes.h"
-#include "proto/ledger.h"
-#include "proto/member.h"
+#include "proto/base/bytes.h"
+#include "proto/record/ledger.h"
+#include "proto/record/member.h"
 
 enum { PRINT_ROOM = 128 };
 

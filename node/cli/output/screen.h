@@ -8,7 +8,7 @@
 #include <sys/signalfd.h> // defines sigset_t regardless of feature test macros
 #include <termios.h>
 
-#include "node/cli/output/page.h"
+#include "node/cli/output/text_page.h"
 
 struct screen_size {
     size_t width, height;

@@ -5,7 +5,7 @@
 #include <sys/ioctl.h>
 #include <unistd.h>
 
-#include "proto/name.h"
+#include "proto/base/name.h"
 
 struct range { // inclusive code point range; the tables below are sorted
     uint32_t first, last;

@@ -9,8 +9,8 @@
 
 #include <stdio.h>
 
-#include "proto/bytes.h"
-#include "proto/ledger.h"
+#include "proto/base/bytes.h"
+#include "proto/record/ledger.h"
 
 enum terminal_colour {
     TERMINAL_PLAIN,

@@ -5,11 +5,11 @@
 #include <string.h>
 #include <strings.h>
 
-#include "node/core/calendar/calendar.h"
-#include "node/core/calendar/duration.h"
-#include "node/core/calendar/instant.h"
-#include "node/core/calendar/text/wall_time.h"
-#include "proto/limits.h"
+#include "node/calendar/calendar.h"
+#include "node/calendar/duration.h"
+#include "node/calendar/instant.h"
+#include "node/calendar/text/wall_time.h"
+#include "proto/base/limits.h"
 
 bool typed_time_parse_clock(const char *text, int64_t *ret_second)
 {

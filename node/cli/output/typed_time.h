@@ -7,9 +7,9 @@
 #ifndef NODE_CLI_OUTPUT_TYPED_TIME_H
 #define NODE_CLI_OUTPUT_TYPED_TIME_H
 
-#include "node/core/calendar/text/dst_note.h"
-#include "node/core/calendar/trigger_error.h"
-#include "node/core/calendar/zone.h"
+#include "node/calendar/text/dst_note.h"
+#include "node/calendar/trigger_error.h"
+#include "node/calendar/zone.h"
 
 enum {
     TYPED_TIME_NOTE_ROOM = DST_NOTE_TEXT_SIZE + 40,
@@ -37,7 +37,7 @@ bool typed_time_parse(const char *text, const struct typed_time_context *context
 
 // Parses "2:30", "02:30" or "02:30:15" into seconds since midnight.
 bool typed_time_parse_clock(const char *text, int64_t *ret_second) WARN_UNUSED;
-// Parses a duration in the format of node/core/calendar/duration.h, or in words like "5min", "5 minutes" or
+// Parses a duration in the format of node/calendar/duration.h, or in words like "5min", "5 minutes" or
 // "1 hour 30 min".
 bool typed_time_parse_duration(const char *text, uint64_t *ret_ms,
                                struct trigger_error *ret_error) WARN_UNUSED;

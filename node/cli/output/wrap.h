@@ -6,7 +6,7 @@
 
 #include <stdio.h>
 
-#include "proto/base.h"
+#include "proto/base/base.h"
 
 struct wrap {      // all values are in terminal columns
     size_t column; // column at which the text starts

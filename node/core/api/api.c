@@ -1,18 +1,18 @@
 #include "node/core/api/api.h"
 
-#include "node/core/client/answer.h"
+#include "node/core/query/pending_answer.h"
 #include "node/core/event.h"
-#include "node/core/intake/ask.h"
-#include "node/core/intake/intake.h"
-#include "node/core/intake/learn.h"
-#include "node/core/intake/past.h"
+#include "node/core/query/peer_query.h"
+#include "node/core/ingest/ingest.h"
+#include "node/core/ingest/ledger_apply.h"
+#include "node/core/ingest/retired_schedules.h"
 #include "node/core/job/jobs.h"
-#include "node/core/ledger/history_page.h"
-#include "node/core/ledger/row.h"
+#include "node/ledger/history_page.h"
+#include "node/ledger/row.h"
 #include "node/core/membership/fleet.h"
-#include "node/core/self/query_id.h"
-#include "node/core/self/self.h"
-#include "proto/message.h"
+#include "node/core/state/query_id.h"
+#include "node/core/state/self.h"
+#include "proto/peer/message.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -1,13 +1,13 @@
 // api.h - handlers for requests from local clients (the command line and the web page).
 //
 // A request that can be served from memory is answered immediately. One that needs the disk or other nodes
-// becomes a pending answer (client/answer.h), which lasts until its rows have arrived, the awaited event
-// occurs or the client disconnects. Requests and replies are defined in proto/control.h.
+// becomes a pending answer (query/pending_answer.h), which lasts until its rows have arrived, the awaited event
+// occurs or the client disconnects. Requests and replies are defined in proto/local/control.h.
 #ifndef NODE_CORE_API_API_H
 #define NODE_CORE_API_API_H
 
-#include "node/core/calendar/text/trigger_text.h"
-#include "proto/control.h"
+#include "node/calendar/text/trigger_text.h"
+#include "proto/local/control.h"
 
 struct answer;
 struct directory_node;
@@ -97,7 +97,7 @@ void api_list_jobs(struct api *api, uint64_t client, const struct control_reques
 void api_list_successors(struct api *api, uint64_t client, const struct control_request *request);
 void api_list_more(struct api *api, struct answer *answer);
 
-// api_look.c
+// api_preflight.c
 void api_look(struct api *api, uint64_t client, const struct control_request *request);
 // Forwards a node's preflight result to the client. An empty `problem` is not forwarded.
 void api_look_received(struct api *api, const struct answer *answer, const char *problem,

@@ -4,11 +4,11 @@
 #include "crdt/table.h"
 #include "crdt/table_job.h"
 #include "crdt/table_record.h"
-#include "node/core/client/answer.h"
+#include "node/core/query/pending_answer.h"
 #include "node/core/effect.h"
 #include "node/core/event.h"
-#include "node/core/intake/ask.h"
-#include "node/core/self/self.h"
+#include "node/core/query/peer_query.h"
+#include "node/core/state/self.h"
 
 // Sends all live records of the job table except run requests, which would run again after a restore.
 static void reply_table(struct api *api, uint64_t client)

@@ -2,18 +2,18 @@
 
 #include "crdt/table_job.h"
 #include "crdt/table_record.h"
-#include "node/core/calendar/due.h"
-#include "node/core/calendar/text/job_text.h"
-#include "node/core/client/answer.h"
-#include "node/core/intake/ask.h"
+#include "node/calendar/due.h"
+#include "node/calendar/text/job_text.h"
+#include "node/core/query/pending_answer.h"
+#include "node/core/query/peer_query.h"
 #include "node/core/job/blackout.h"
 #include "node/core/job/fixed_delay.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/owner.h"
-#include "node/core/ledger/streak.h"
+#include "node/ledger/circuit_breaker.h"
 #include "node/core/membership/fleet.h"
-#include "node/core/self/self.h"
-#include "proto/reason.h"
+#include "node/core/state/self.h"
+#include "proto/reason/reason.h"
 
 #include <string.h>
 

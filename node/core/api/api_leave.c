@@ -3,17 +3,17 @@
 #include "crdt/directory.h"
 #include "crdt/directory_node.h"
 #include "gossip/gossip.h"
-#include "node/core/client/answer.h"
+#include "node/core/query/pending_answer.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/owner.h"
-#include "node/core/job/story.h"
+#include "node/core/job/event_log.h"
 #include "node/core/membership/fleet.h"
 #include "node/core/replication/anti_entropy.h"
 #include "node/core/replication/replication.h"
-#include "node/core/run/coalesce.h"
-#include "node/core/run/runs.h"
-#include "node/core/self/outbox.h"
-#include "node/core/self/self.h"
+#include "node/core/run/coalesce_results.h"
+#include "node/core/run/local_runs.h"
+#include "node/core/state/outbox.h"
+#include "node/core/state/self.h"
 
 enum {
     ANSWER_DRAIN_POLL_MS = 100,

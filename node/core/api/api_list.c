@@ -5,11 +5,11 @@
 #include "node/core/api/api.h"
 
 #include "crdt/table_job.h"
-#include "node/core/calendar/ascii.h"
-#include "node/core/client/answer.h"
+#include "node/calendar/ascii.h"
+#include "node/core/query/pending_answer.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/owner.h"
-#include "node/core/self/self.h"
+#include "node/core/state/self.h"
 
 #include <stdio.h>
 #include <string.h>

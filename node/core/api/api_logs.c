@@ -1,13 +1,13 @@
 #include "node/core/api/api.h"
 
-#include "node/core/client/answer.h"
+#include "node/core/query/pending_answer.h"
 #include "node/core/effect.h"
-#include "node/core/intake/ask.h"
+#include "node/core/query/peer_query.h"
 #include "node/core/job/jobs.h"
-#include "node/core/ledger/history.h"
+#include "node/ledger/history.h"
 #include "node/core/membership/fleet.h"
-#include "node/core/run/runs.h"
-#include "node/core/self/self.h"
+#include "node/core/run/local_runs.h"
+#include "node/core/state/self.h"
 
 #include <stdio.h>
 #include <string.h>

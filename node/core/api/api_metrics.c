@@ -1,18 +1,18 @@
 // api_metrics.c - collects node metrics and job status from the whole fleet.
 //
-// Every node, including this one, is queried page by page (intake/readout.h), a few nodes per step. Node
+// Every node, including this one, is queried page by page (query/node_metrics.h), a few nodes per step. Node
 // metrics are forwarded on arrival; job status is merged and listed at the end. Replies are unsigned, so they
 // are used for display only.
 #include "node/core/api/api.h"
 
 #include "crdt/directory_node.h"
-#include "node/core/client/answer.h"
-#include "node/core/intake/ask.h"
-#include "node/core/intake/readout.h"
+#include "node/core/query/pending_answer.h"
+#include "node/core/query/peer_query.h"
+#include "node/core/query/node_metrics.h"
 #include "node/core/job/jobs.h"
 #include "node/core/membership/fleet.h"
-#include "node/core/self/query_id.h"
-#include "node/core/self/self.h"
+#include "node/core/state/query_id.h"
+#include "node/core/state/self.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -1,16 +1,16 @@
 #include "node/core/api/api.h"
 
-#include "crdt/stamp.h"
+#include "crdt/hlc_stamp.h"
 #include "gossip/random.h"
-#include "node/core/client/answer.h"
+#include "node/core/query/pending_answer.h"
 #include "node/core/event.h"
-#include "node/core/intake/intake.h"
+#include "node/core/ingest/ingest.h"
 #include "node/core/membership/fleet.h"
-#include "node/core/self/clock.h"
-#include "node/core/self/intake_outcome.h"
-#include "node/core/self/self.h"
-#include "proto/change.h"
-#include "proto/envelope.h"
+#include "node/core/clock/clock_trust.h"
+#include "node/core/state/ingest_outcome.h"
+#include "node/core/state/self.h"
+#include "proto/record/change.h"
+#include "proto/record/envelope.h"
 
 static bool is_run_request(const struct envelope *envelope)
 {

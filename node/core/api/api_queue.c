@@ -2,14 +2,14 @@
 // unsigned, so the data is used for display only.
 #include "node/core/api/api.h"
 
-#include "node/core/client/answer.h"
-#include "node/core/intake/ask.h"
-#include "node/core/intake/intake.h"
+#include "node/core/query/pending_answer.h"
+#include "node/core/query/peer_query.h"
+#include "node/core/ingest/ingest.h"
 #include "node/core/membership/fleet.h"
-#include "node/core/schedule/queue_view.h"
-#include "node/core/self/query_id.h"
-#include "node/core/self/self.h"
-#include "proto/message.h"
+#include "node/core/scheduler/queue_view.h"
+#include "node/core/state/query_id.h"
+#include "node/core/state/self.h"
+#include "proto/peer/message.h"
 
 struct listener {
     struct answers *answers;

@@ -2,11 +2,11 @@
 
 #include "crdt/directory.h"
 #include "crdt/directory_node.h"
-#include "node/core/client/answer.h"
+#include "node/core/query/pending_answer.h"
 #include "node/core/job/jobs.h"
 #include "node/core/membership/fleet.h"
-#include "node/core/self/self.h"
-#include "proto/typo.h"
+#include "node/core/state/self.h"
+#include "proto/base/typo.h"
 
 void api_refuse_job(struct api *api, uint64_t client, const char *name)
 {

@@ -2,9 +2,9 @@
 
 #include "gossip/gossip.h"
 #include "gossip/members.h"
-#include "node/core/client/answer.h"
+#include "node/core/query/pending_answer.h"
 #include "node/core/membership/fleet.h"
-#include "node/core/self/self.h"
+#include "node/core/state/self.h"
 #include "node/core/transport/discovery.h"
 #include "node/core/transport/net.h"
 

@@ -2,20 +2,20 @@
 
 #include "crdt/directory.h"
 #include "crdt/directory_node.h"
-#include "crdt/stamp.h"
+#include "crdt/hlc_stamp.h"
 #include "crdt/table.h"
-#include "node/core/client/answer.h"
+#include "node/core/query/pending_answer.h"
 #include "node/core/effect.h"
-#include "node/core/intake/ask.h"
+#include "node/core/query/peer_query.h"
 #include "node/core/job/jobs.h"
 #include "node/core/job/start_time.h"
-#include "node/core/ledger/history.h"
-#include "node/core/ledger/occurrence.h"
-#include "node/core/ledger/retry.h"
+#include "node/ledger/history.h"
+#include "node/ledger/occurrence.h"
+#include "node/ledger/retry.h"
 #include "node/core/membership/fleet.h"
-#include "node/core/run/runs.h"
-#include "node/core/self/self.h"
-#include "proto/reason.h"
+#include "node/core/run/local_runs.h"
+#include "node/core/state/self.h"
+#include "proto/reason/reason.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -313,7 +313,7 @@ void api_runs(struct api *api, uint64_t client, const struct control_request *re
 }
 
 // Returns false if the entry's target contradicts the job's schedule (per-node or any node). Only a malicious
-// node writes such claims; they stay open (intake/learn.c) and would be shown as a fan-out run.
+// node writes such claims; they stay open (ingest/ledger_apply.c) and would be shown as a fan-out run.
 static bool is_plausible(const void *api, const struct history_due *due)
 {
     const struct job *job = due->key.trigger != OCCURRENCE_ORDER ? find_job(api, due) : NULL;

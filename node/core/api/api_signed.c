@@ -8,9 +8,9 @@
 #include "crdt/table.h"
 #include "crdt/table_job.h"
 #include "crdt/table_record.h"
-#include "node/core/client/answer.h"
-#include "node/core/self/self.h"
-#include "node/core/transport/door_guests.h"
+#include "node/core/query/pending_answer.h"
+#include "node/core/state/self.h"
+#include "node/core/join/join_sessions.h"
 
 void api_reply_record(struct api *api, uint64_t client, struct bytes envelope)
 {

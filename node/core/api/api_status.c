@@ -7,15 +7,15 @@
 #include "gossip/gossip.h"
 #include "gossip/members.h"
 #include "node/core/api/problems.h"
-#include "node/core/client/answer.h"
-#include "node/core/intake/clock_judge.h"
+#include "node/core/query/pending_answer.h"
+#include "node/core/clock/clock_jump.h"
 #include "node/core/job/jobs.h"
 #include "node/core/membership/fleet.h"
-#include "node/core/run/runs.h"
-#include "node/core/self/clock.h"
-#include "node/core/self/self.h"
+#include "node/core/run/local_runs.h"
+#include "node/core/clock/clock_trust.h"
+#include "node/core/state/self.h"
 #include "node/core/transport/net.h"
-#include "proto/frame.h"
+#include "proto/local/runner_frame.h"
 
 static void count_jobs(const struct api *api, struct control_status *status)
 {

@@ -1,7 +1,7 @@
 // api_watch.c - streams live events from the whole fleet to subscribed clients.
 //
 // Changes to members and jobs are visible in this node's own tables, but runs are not. While a client is
-// subscribed, this node therefore subscribes to the runs of every peer (client/watch.h), under a lease that
+// subscribed, this node therefore subscribes to the runs of every peer (query/subscriptions.h), under a lease that
 // expires if this node dies. Each peer reports only its own runs, unsigned, so the data is used for display
 // only.
 #include "node/core/api/api.h"
@@ -10,12 +10,12 @@
 #include "crdt/directory_node.h"
 #include "gossip/gossip.h"
 #include "gossip/members.h"
-#include "node/core/client/answer.h"
+#include "node/core/query/pending_answer.h"
 #include "node/core/membership/fleet.h"
-#include "node/core/self/self.h"
+#include "node/core/state/self.h"
 #include "node/core/transport/links.h"
-#include "proto/message.h"
-#include "proto/sorted.h"
+#include "proto/peer/message.h"
+#include "proto/base/sorted.h"
 
 // Returns the next subscribed client from index *at on, or 0 if there is none.
 static uint64_t next_client(const struct api *api, size_t *at)

@@ -1,16 +1,16 @@
 // paged listing of a time window: runs newest first, event-log entries oldest first.
 #include "node/core/api/api.h"
 
-#include "crdt/stamp.h"
-#include "node/core/client/answer.h"
+#include "crdt/hlc_stamp.h"
+#include "node/core/query/pending_answer.h"
 #include "node/core/effect.h"
 #include "node/core/event.h"
-#include "node/core/intake/ask.h"
-#include "node/core/job/story.h"
-#include "node/core/ledger/history_page.h"
+#include "node/core/query/peer_query.h"
+#include "node/core/job/event_log.h"
+#include "node/ledger/history_page.h"
 #include "node/core/membership/fleet.h"
-#include "node/core/self/self.h"
-#include "proto/sorted.h"
+#include "node/core/state/self.h"
+#include "proto/base/sorted.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -5,8 +5,8 @@
 #ifndef NODE_CORE_API_PROBLEMS_H
 #define NODE_CORE_API_PROBLEMS_H
 
-#include "proto/control.h"
-#include "proto/reason.h"
+#include "proto/local/control.h"
+#include "proto/reason/reason.h"
 
 struct api;
 

@@ -1,11 +1,11 @@
 #include "node/core/job/blackout.h"
 
-#include "node/core/calendar/due.h"
-#include "node/core/calendar/instant.h"
-#include "node/core/calendar/trigger_error.h"
+#include "node/calendar/due.h"
+#include "node/calendar/instant.h"
+#include "node/calendar/trigger_error.h"
 #include "node/core/job/jobs.h"
-#include "proto/definition.h"
-#include "proto/reason.h"
+#include "proto/record/definition.h"
+#include "proto/reason/reason.h"
 
 #include <stdio.h>
 #include <stdlib.h>

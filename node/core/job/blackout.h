@@ -1,14 +1,14 @@
 // blackout.h - blackouts: periods in which a job must not run, regardless of its trigger.
 //
 // Blackouts and the bounds `not_before` and `not_after` are part of the definition. For calendar triggers the
-// affected due times are known in advance (calendar/due.h, schedule/misfire.h). Other triggers can fire at
-// any time, so each gets its own compiled limits here. schedule/barred.h handles events that fall in a
+// affected due times are known in advance (calendar/due.h, scheduler/misfire.h). Other triggers can fire at
+// any time, so each gets its own compiled limits here. scheduler/blackout_skip.h handles events that fall in a
 // blackout.
 #ifndef NODE_CORE_JOB_BLACKOUT_H
 #define NODE_CORE_JOB_BLACKOUT_H
 
-#include "proto/base.h"
-#include "proto/reason.h"
+#include "proto/base/base.h"
+#include "proto/reason/reason.h"
 
 struct definition;
 struct job;
@@ -18,7 +18,7 @@ struct zone;
 
 struct blackout {       // blackout state of one non-calendar trigger
     struct due *limits; // owned
-    // The current range of events skipped for the same reason, maintained by schedule/barred.c.
+    // The current range of events skipped for the same reason, maintained by scheduler/blackout_skip.c.
     const char *reason;
     int64_t first_ms, last_ms, write_ms;
     uint64_t count, written; // events in the range; how many of them are in the ledger

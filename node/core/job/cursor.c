@@ -1,6 +1,6 @@
 #include "node/core/job/cursor.h"
 
-#include "proto/base.h"
+#include "proto/base/base.h"
 
 void cursor_advance(struct cursor *cursor, int64_t to_ms)
 {

@@ -1,10 +1,10 @@
 #include "node/core/job/fixed_delay.h"
 
 #include "node/core/job/jobs.h"
-#include "node/core/ledger/known.h"
-#include "node/core/ledger/retry.h"
-#include "proto/definition.h"
-#include "proto/ledger.h"
+#include "node/ledger/attempts.h"
+#include "node/ledger/retry.h"
+#include "proto/record/definition.h"
+#include "proto/record/ledger.h"
 
 bool fixed_delay_is(const struct trigger_state *slot)
 {

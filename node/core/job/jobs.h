@@ -13,23 +13,23 @@
 #include "crdt/permission.h"
 #include "node/core/job/cursor.h"
 #include "node/core/job/owner.h"
-#include "node/core/job/tenure.h"
-#include "node/core/ledger/known.h"
+#include "node/core/job/owner_state.h"
+#include "node/ledger/attempts.h"
 #include "node/core/queue/estimate.h"
 #include "node/core/queue/queue.h"
-#include "proto/base.h"
-#include "proto/heap.h"
-#include "proto/ids.h"
-#include "proto/ledger.h"
-#include "proto/limits.h"
-#include "proto/name.h"
+#include "proto/base/base.h"
+#include "proto/base/heap.h"
+#include "proto/base/ids.h"
+#include "proto/record/ledger.h"
+#include "proto/base/limits.h"
+#include "proto/base/name.h"
 
 struct directory_node;
 
 // Events that a trigger dropped because of a throttle or rate limit. Written by the trigger modules.
 struct trigger_drops {
     uint64_t reported_ms; // monotonic time of the last report of drops, or 0 if none; limits the report rate
-    int64_t first_ms;     // wall time of the first event in the current dropped range (cause/emissions.h)
+    int64_t first_ms;     // wall time of the first event in the current dropped range (sources/custom_events.h)
     int64_t last_ms; // wall time of its last event; if after the cursor, the skip record is not written yet
     uint64_t count;  // events in the range
 };
@@ -51,15 +51,15 @@ struct jobs_pending {
     struct known_key key;
     uint32_t attempt;
     uint8_t cause;             // enum frame_cause
-    bool is_held;              // waiting for a start condition (schedule/condition.h)
-    bool is_placed;            // assigned to this node when it was claimed (schedule/handover.h)
+    bool is_held;              // waiting for a start condition (scheduler/condition.h)
+    bool is_placed;            // assigned to this node when it was claimed (scheduler/remote_dispatch.h)
     int64_t ready_ms;          // if held: earliest wall time at which the attempt could have started
     int64_t start_ms;          // wall time to start at: the due time, or later for a retry
     uint64_t step_ms;          // interval to the next due time if the job runs every few seconds, otherwise 0
     struct queue_entry *entry; // entry in jobs.queue, or NULL if the attempt is not queued yet
 };
 
-struct jobs_stall {            // state of a suspended job (schedule/stall.h)
+struct jobs_stall {            // state of a suspended job (scheduler/suspension.h)
     enum ledger_status status; // status recorded for due times during the suspension
     char reason[256];
     int64_t from_ms;  // wall time at which an operator stopped the job, or 0 for other suspensions
@@ -108,16 +108,16 @@ struct job_spec {
     uint64_t signed_since;       // stamp: `since` as signed; differs if the signer's clock was far ahead
     uint64_t max_clock_error_ms; // maximum tolerated clock error, or 0 for no limit
     uint64_t zone_requested_ms;  // monotonic time since which the job waits for its time zone, or 0
-    uint32_t zone_tag;           // tag of the time zone that an owner must know (proto/member.h), or 0
+    uint32_t zone_tag;           // tag of the time zone that an owner must know (proto/record/member.h), or 0
     uint8_t fanout_kind;         // enum parts_kind
     bool is_paused;              // paused by an operator
     bool is_per_node;            // `spread: all`: every matching node schedules its own occurrences
     bool runs_anywhere;          // no node selector and no resource demand
     bool needs_clock;            // only a node with a trusted clock may own the job
-    bool has_circuit_breaker;    // pauses itself after consecutive failures (schedule/self_pause.h)
+    bool has_circuit_breaker;    // pauses itself after consecutive failures (scheduler/self_pause.h)
     bool has_event_trigger;      // at least one trigger is not a calendar trigger
-    bool has_dependencies;       // at least one trigger depends on other jobs (cause/ends.h)
-    bool is_hook;                // a trigger depends on all jobs (cause/upstream.h)
+    bool has_dependencies;       // at least one trigger depends on other jobs (sources/job_completions.h)
+    bool is_hook;                // a trigger depends on all jobs (sources/upstream_match.h)
     bool is_denied;              // must not run: the signer lacks permission, or a feature is unsupported
     bool is_signer_expired;      // the signer's key is outside its validity period
 };
@@ -129,7 +129,7 @@ struct job_pending_list {
     uint32_t queued_count; // items that have an entry in the run queue
 };
 
-// This node's evaluation of which node should own the job. Written by owner.c and ownership/owner_follow.c.
+// This node's evaluation of which node should own the job. Written by owner.c and ownership/owner_update.c.
 struct job_ranking {
     uint64_t recheck_ms; // monotonic time at which to check if a new owner has given the job up, or 0
     bool is_queued;      // waiting in jobs.owners to be ranked again
@@ -151,7 +151,7 @@ struct job_takeover {
 
 // Progress of the triggers that are not calendar triggers. Written by the trigger modules.
 struct job_events {
-    uint64_t upstream_serial; // upstream results up to this serial number are processed (cause/ends.h)
+    uint64_t upstream_serial; // upstream results up to this serial number are processed (sources/job_completions.h)
     bool awaits_boot;         // a boot trigger has not fired yet for this boot of the machine
 };
 
@@ -168,12 +168,12 @@ struct job_reported {
     uint64_t received_ms; // monotonic time of the reply
 };
 
-// Input for alerts and metrics. Written by cause/health.c and trigger/bulletin.c.
+// Input for alerts and metrics. Written by alerts/job_health.c and alerts/health_report.c.
 struct job_health {
     int64_t bad_ms, good_ms;  // due times of the latest failure and success, or 0 if unknown
     uint8_t status;           // enum ledger_status of the latest failure
     uint8_t wait_s;           // seconds to delay the report, because more records may arrive
-    bool is_channel;          // the job is an alert channel (trigger/news_trigger.h)
+    bool is_channel;          // the job is an alert channel (alerts/alert_trigger.h)
     bool is_unreported;       // changed since it was last reported to the alert channels
     bool is_queried, is_read; // the disk query for recent runs was sent; has completed
     // The disk query for the latest results (for metrics) was sent; has completed
@@ -184,11 +184,11 @@ struct job {
     const char *name;                // "namespace/name"; stored directly after this struct
     uint64_t life;                   // incarnation: distinguishes jobs created under the same name
     struct table_job *row;           // borrowed from the job table; NULL while the job is deleted
-    const struct definition *former; // borrowed; set only in a stand-in for a retired schedule (past.h)
+    const struct definition *former; // borrowed; set only in a stand-in for a retired schedule (retired_schedules.h)
     uint32_t index;                  // position in jobs.by_index and id in the timer heap
-    uint32_t run_count;              // runs of this incarnation on this node (run/runs.h)
-    bool has_open_fanout;            // a fan-out run may be in progress (schedule/whole.h)
-    bool is_sent_to_runner;          // the runner has been sent a definition of this job (schedule/launch.h)
+    uint32_t run_count;              // runs of this incarnation on this node (run/local_runs.h)
+    bool has_open_fanout;            // a fan-out run may be in progress (scheduler/fanout.h)
+    bool is_sent_to_runner;          // the runner has been sent a definition of this job (scheduler/launch.h)
     char *problem;                   // owned; why the job cannot be scheduled on this node, or NULL
 
     struct jobs_stall *suspension; // owned; suspension state, or NULL if the job is not suspended
@@ -257,7 +257,7 @@ struct jobs_retention jobs_retention(const struct jobs *jobs, const char *name);
 
 // Returns the target of the job's local occurrences: this node's id for a per-node job, otherwise zero.
 struct node_id jobs_target(const struct jobs *jobs, const struct job *job);
-// Returns true if `target` denotes a task of a fan-out run (proto/parts.h). `job` may be NULL.
+// Returns true if `target` denotes a task of a fan-out run (proto/record/spread.h). `job` may be NULL.
 bool jobs_is_task(const struct job *job, const struct node_id *target);
 bool jobs_is_fanout(const struct job *job, const struct node_id *target); // true for a fan-out run itself
 // Returns the ledger occurrence that an attempt table key refers to.
@@ -276,10 +276,10 @@ bool jobs_runs_on(const struct jobs *jobs, const struct job *job, const struct n
 struct jobs_reach jobs_reach_of(const struct jobs *jobs, const struct job *job);
 bool jobs_reaches(const struct jobs_reach *reach, const struct directory_node *node);
 bool jobs_prefers(const struct jobs_reach *reach, const struct directory_node *node);
-// Returns the tag (proto/member.h) of the time zone that the job's schedule uses, or 0 for none or UTC.
+// Returns the tag (proto/record/member.h) of the time zone that the job's schedule uses, or 0 for none or UTC.
 uint32_t jobs_zone_tag(const struct definition *definition);
 
-// Records why the job cannot be scheduled here. Problems and warnings are packed reasons (proto/reason.h).
+// Records why the job cannot be scheduled here. Problems and warnings are packed reasons (proto/reason/reason.h).
 void jobs_set_problem(struct job *job, const char *reason);
 void jobs_clear_problem(struct job *job);
 // Sets the trigger's warning, or clears it if `text` is empty. Returns true if the warning changed.

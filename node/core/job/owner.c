@@ -5,11 +5,11 @@
 #include "gossip/random.h"
 #include "gossip/rendezvous.h"
 #include "node/core/job/jobs.h"
-#include "node/core/ledger/occurrence.h"
+#include "node/ledger/occurrence.h"
 #include "node/core/membership/fleet.h"
-#include "node/core/self/clock.h"
-#include "node/core/self/self.h"
-#include "proto/member.h"
+#include "node/core/clock/clock_trust.h"
+#include "node/core/state/self.h"
+#include "proto/record/member.h"
 
 #include <stdlib.h>
 #include <string.h>

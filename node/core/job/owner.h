@@ -8,8 +8,8 @@
 #define NODE_CORE_JOB_OWNER_H
 
 #include "node/core/job/owner_view.h"
-#include "proto/ids.h"
-#include "proto/reason.h"
+#include "proto/base/ids.h"
+#include "proto/reason/reason.h"
 
 struct job;
 struct jobs;
@@ -67,7 +67,7 @@ struct reason owner_explain_clock(const struct jobs *jobs, const struct job *job
 struct reason owner_explain(const struct jobs *jobs, const struct job *job);
 
 void owners_deinit(struct owners *owners);
-// Queues the job for re-ranking unless it is already queued. owner_all() (ownership/owner_follow.h) does this
+// Queues the job for re-ranking unless it is already queued. owner_all() (ownership/owner_update.h) does this
 // for all jobs and also processes the queue.
 void owner_enqueue(struct jobs *jobs, struct job *job);
 bool owner_has_work(const struct jobs *jobs); // true if any job is queued for re-ranking

@@ -5,13 +5,13 @@
 #include "node/core/event.h"
 #include "node/core/job/jobs.h"
 #include "node/core/membership/fleet.h"
-#include "node/core/self/clock.h"
-#include "node/core/self/self.h"
-#include "proto/authority.h"
-#include "proto/definition.h"
-#include "proto/name.h"
-#include "proto/reason.h"
-#include "proto/typo.h"
+#include "node/core/clock/clock_trust.h"
+#include "node/core/state/self.h"
+#include "proto/record/authority.h"
+#include "proto/record/definition.h"
+#include "proto/base/name.h"
+#include "proto/reason/reason.h"
+#include "proto/base/typo.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -8,9 +8,9 @@
 #include "node/core/job/jobs.h"
 #include "node/core/job/owner.h"
 #include "node/core/membership/fleet.h"
-#include "node/core/self/clock.h"
-#include "node/core/self/self.h"
-#include "proto/member.h"
+#include "node/core/clock/clock_trust.h"
+#include "node/core/state/self.h"
+#include "proto/record/member.h"
 
 #include <string.h>
 

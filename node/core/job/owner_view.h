@@ -6,7 +6,7 @@
 #define NODE_CORE_JOB_OWNER_VIEW_H
 
 #include "gossip/rendezvous.h"
-#include "proto/ids.h"
+#include "proto/base/ids.h"
 
 struct jobs;
 

@@ -4,11 +4,11 @@
 #include "crdt/table.h"
 #include "gossip/rendezvous.h"
 #include "node/core/job/jobs.h"
-#include "node/core/ledger/occurrence.h"
+#include "node/ledger/occurrence.h"
 #include "node/core/membership/fleet.h"
-#include "node/core/self/self.h"
-#include "proto/definition.h"
-#include "proto/reason.h"
+#include "node/core/state/self.h"
+#include "proto/record/definition.h"
+#include "proto/reason/reason.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -8,8 +8,8 @@
 #ifndef NODE_CORE_JOB_PLACEMENT_H
 #define NODE_CORE_JOB_PLACEMENT_H
 
-#include "proto/ids.h"
-#include "proto/reason.h"
+#include "proto/base/ids.h"
+#include "proto/reason/reason.h"
 
 struct job;
 struct jobs;

@@ -2,15 +2,15 @@
 
 #include "crdt/table.h"
 #include "crdt/table_record.h"
-#include "node/core/calendar/due.h"
+#include "node/calendar/due.h"
 #include "node/core/job/jobs.h"
-#include "node/core/ledger/known.h"
-#include "node/core/self/self.h"
-#include "proto/arena.h"
-#include "proto/change.h"
-#include "proto/definition.h"
-#include "proto/ids.h"
-#include "proto/reason.h"
+#include "node/ledger/attempts.h"
+#include "node/core/state/self.h"
+#include "proto/base/arena.h"
+#include "proto/record/change.h"
+#include "proto/record/definition.h"
+#include "proto/base/ids.h"
+#include "proto/reason/reason.h"
 
 bool start_time_is_caught_up(const struct known_key *key, int64_t claimed_ms)
 {

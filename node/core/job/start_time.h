@@ -39,7 +39,7 @@ bool start_time_is_expired(const struct jobs *jobs, const struct job *job, const
 bool start_time_is_caught_up(const struct known_key *key, int64_t claimed_ms);
 
 // Returns the wall time at which the occurrence's total time limit expires, or INT64_MAX if it has none.
-// After that no attempt starts and a running one is stopped (schedule/ending.h). The limit counts from the
+// After that no attempt starts and a running one is stopped (scheduler/exit_policy.h). The limit counts from the
 // due time, or from the first claim for events and manual runs.
 int64_t start_time_limit_ms(const struct jobs *jobs, const struct job *job, const struct known_key *key);
 // Returns the reason for the skip record of an occurrence that is too late to start.

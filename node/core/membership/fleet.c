@@ -3,12 +3,12 @@
 #include "crdt/authority_log.h"
 #include "crdt/directory.h"
 #include "crdt/directory_node.h"
-#include "gossip/claims.h"
+#include "gossip/member_claims.h"
 #include "gossip/gossip.h"
 #include "gossip/members.h"
-#include "node/core/self/clock.h"
-#include "node/core/self/outbox.h"
-#include "node/core/self/self.h"
+#include "node/core/clock/clock_trust.h"
+#include "node/core/state/outbox.h"
+#include "node/core/state/self.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -2,19 +2,19 @@
 //
 // The gossip layer (gossip/gossip.h) detects failures and decides what to send. This module signs and
 // verifies its records (fleet.c) and presents its state to the rest of the core and to users (fleet_view.c).
-// inbox/fleet_follow.h reacts to membership changes; transport/peers.h encrypts and decrypts the packets.
+// handlers/membership_change.h reacts to membership changes; transport/peers.h encrypts and decrypts the packets.
 #ifndef NODE_CORE_MEMBERSHIP_FLEET_H
 #define NODE_CORE_MEMBERSHIP_FLEET_H
 
-#include "gossip/rumor.h"
+#include "gossip/rumor_queue.h"
 #include "node/core/effect.h"
-#include "node/core/membership/twin_state.h"
-#include "proto/address.h"
-#include "proto/base.h"
-#include "proto/bytes.h"
-#include "proto/envelope.h"
-#include "proto/limits.h"
-#include "proto/member.h"
+#include "node/core/clone/clone_state.h"
+#include "proto/base/address.h"
+#include "proto/base/base.h"
+#include "proto/base/bytes.h"
+#include "proto/record/envelope.h"
+#include "proto/base/limits.h"
+#include "proto/record/member.h"
 
 struct directory_node;
 struct gossip_record;
@@ -86,7 +86,7 @@ bool fleet_address(const struct fleet *fleet, const struct node_id *id, struct a
 uint32_t fleet_clock_error_ms(const struct fleet *fleet, const struct node_id *id); // as self-reported
 // Returns true if the node trusts its clock and its error is at most `error_max_ms` (0 for no limit).
 bool fleet_trusts_clock(const struct fleet *fleet, const struct node_id *id, uint64_t error_max_ms);
-// Returns true if the node knows the time zone with this tag (proto/member.h).
+// Returns true if the node knows the time zone with this tag (proto/record/member.h).
 bool fleet_knows_zone(const struct fleet *fleet, const struct node_id *id, uint32_t tag);
 // Returns the resources that the node last advertised, or NULL if it has advertised none.
 const struct resources *fleet_capacity(const struct fleet *fleet, const struct node_id *id);

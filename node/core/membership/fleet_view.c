@@ -3,12 +3,12 @@
 #include "crdt/directory.h"
 #include "crdt/directory_node.h"
 #include "gossip/gossip.h"
-#include "gossip/introducer.h"
+#include "gossip/bootstrap.h"
 #include "gossip/members.h"
 #include "gossip/suspicion.h"
 #include "node/core/event.h"
-#include "node/core/self/clock.h"
-#include "node/core/self/self.h"
+#include "node/core/clock/clock_trust.h"
+#include "node/core/state/self.h"
 
 #include <string.h>
 

@@ -46,11 +46,11 @@
 #define NODE_CORE_OWNERSHIP_TAKEOVER_H
 
 #include "crdt/tree.h"
-#include "proto/bytes.h"
-#include "proto/ids.h"
-#include "proto/ledger.h"
-#include "proto/message.h"
-#include "proto/name.h"
+#include "proto/base/bytes.h"
+#include "proto/base/ids.h"
+#include "proto/record/ledger.h"
+#include "proto/peer/message.h"
+#include "proto/base/name.h"
 
 struct event_row;
 struct job;

@@ -4,9 +4,9 @@
 #include "node/core/job/jobs.h"
 #include "node/core/job/owner.h"
 #include "node/core/membership/fleet.h"
-#include "node/core/self/outbox.h"
-#include "node/core/self/self.h"
-#include "proto/sorted.h"
+#include "node/core/state/outbox.h"
+#include "node/core/state/self.h"
+#include "proto/base/sorted.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -1,6 +1,6 @@
 #include "node/core/queue/discipline.h"
 
-#include "node/core/calendar/duration.h"
+#include "node/calendar/duration.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -5,7 +5,7 @@
 #ifndef NODE_CORE_QUEUE_ESTIMATE_H
 #define NODE_CORE_QUEUE_ESTIMATE_H
 
-#include "proto/base.h"
+#include "proto/base/base.h"
 
 struct estimate {     // a zeroed struct has no samples
     int64_t ended_ms; // wall time at which the newest sampled run ended

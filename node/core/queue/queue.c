@@ -1,7 +1,7 @@
 #include "node/core/queue/queue.h"
 
-#include "proto/limits.h"
-#include "proto/sorted.h"
+#include "proto/base/limits.h"
+#include "proto/base/sorted.h"
 
 #include <stdlib.h>
 #include <string.h>

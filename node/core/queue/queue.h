@@ -17,7 +17,7 @@
 #define NODE_CORE_QUEUE_QUEUE_H
 
 #include "node/core/queue/discipline.h"
-#include "proto/resources.h"
+#include "proto/record/resources.h"
 
 enum { QUEUE_PASS_COUNT_MAX = 32 };
 

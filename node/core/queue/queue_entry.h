@@ -9,7 +9,7 @@
 #define NODE_CORE_QUEUE_QUEUE_ENTRY_H
 
 #include "crdt/tree.h"
-#include "proto/definition_options.h"
+#include "proto/record/definition_options.h"
 
 enum queue_state { QUEUE_WAITING, QUEUE_RUNNING, QUEUE_FROZEN };
 

@@ -5,7 +5,7 @@
 #include "node/core/membership/fleet.h"
 #include "node/core/replication/ledger.h"
 #include "node/core/replication/replication.h"
-#include "node/core/self/self.h"
+#include "node/core/state/self.h"
 #include "node/core/transport/links.h"
 
 #include <stdio.h>

@@ -14,7 +14,7 @@
 // anything. A walk starts when this node starts; when a peer joins, leaves or restarts (it may have lost
 // unsynced writes or its disk); and when a job's replicas may have changed. Jobs already in sync with the
 // same, unchanged replicas are skipped, so a stable fleet sends nothing. Non-replicas walk too, since they
-// may hold the only copy of a record. A passive clone (inbox/twin.h) syncs only with its original.
+// may hold the only copy of a record. A passive clone (clone/clone_detection.h) syncs only with its original.
 //
 // Limits: only a job's retained history (jobs_retention) is compared, up to the newest
 // ANTI_ENTROPY_ITEM_COUNT_MAX items. One message of each kind is in flight per pair of nodes. A peer that
@@ -25,10 +25,10 @@
 #include "node/core/effect.h"
 #include "node/core/job/owner.h"
 #include "node/core/replication/anti_entropy_settled.h"
-#include "proto/bytes.h"
-#include "proto/ids.h"
-#include "proto/message.h"
-#include "proto/name.h"
+#include "proto/base/bytes.h"
+#include "proto/base/ids.h"
+#include "proto/peer/message.h"
+#include "proto/base/name.h"
 
 struct ledger;
 

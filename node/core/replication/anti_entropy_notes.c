@@ -6,9 +6,9 @@
 #include "node/core/job/jobs.h"
 #include "node/core/membership/fleet.h"
 #include "node/core/replication/ledger.h"
-#include "node/core/self/outbox.h"
-#include "node/core/self/query_id.h"
-#include "node/core/self/self.h"
+#include "node/core/state/outbox.h"
+#include "node/core/state/query_id.h"
+#include "node/core/state/self.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -3,7 +3,7 @@
 #include "node/core/event.h"
 #include "node/core/job/jobs.h"
 #include "node/core/replication/ledger.h"
-#include "node/core/self/self.h"
+#include "node/core/state/self.h"
 #include "node/core/transport/links.h"
 
 #include <stdlib.h>

@@ -1,7 +1,7 @@
 #include "node/core/replication/anti_entropy_settled.h"
 
-#include "node/core/ledger/occurrence.h"
-#include "proto/sorted.h"
+#include "node/ledger/occurrence.h"
+#include "proto/base/sorted.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -6,13 +6,13 @@
 //   anti_entropy   finds and sends older records that a replica is missing
 //   retention      prunes old history
 //
-// The in-memory view of local and received records is in ledger/known.h.
+// The in-memory view of local and received records is in ledger/attempts.h.
 #ifndef NODE_CORE_REPLICATION_LEDGER_H
 #define NODE_CORE_REPLICATION_LEDGER_H
 
 #include "node/core/replication/anti_entropy.h"
 #include "node/core/replication/ledger_writer.h"
-#include "node/core/replication/provisional.h"
+#include "node/core/replication/provisional_results.h"
 #include "node/core/replication/replication.h"
 #include "node/core/replication/retention.h"
 

@@ -1,13 +1,13 @@
 #include "node/core/replication/ledger_writer.h"
 
 #include "node/core/job/jobs.h"
-#include "node/core/ledger/known.h"
-#include "node/core/ledger/streak.h"
+#include "node/ledger/attempts.h"
+#include "node/ledger/circuit_breaker.h"
 #include "node/core/replication/ledger.h"
-#include "node/core/self/clock.h"
-#include "node/core/self/self.h"
-#include "proto/ledger.h"
-#include "proto/limits.h"
+#include "node/core/clock/clock_trust.h"
+#include "node/core/state/self.h"
+#include "proto/record/ledger.h"
+#include "proto/base/limits.h"
 
 #include <stdlib.h>
 

@@ -2,7 +2,7 @@
 //
 // Items are collected during one step and signed as one record per kind at its end (run/ledger_flush.h), so
 // the cost of a signature and a disk row is per step, not per item. A claim is applied to the attempt table
-// when it is written. Results and skip records are applied at once but may be written later (run/coalesce.h).
+// when it is written. Results and skip records are applied at once but may be written later (run/coalesce_results.h).
 #ifndef NODE_CORE_REPLICATION_LEDGER_WRITER_H
 #define NODE_CORE_REPLICATION_LEDGER_WRITER_H
 

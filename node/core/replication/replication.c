@@ -5,11 +5,11 @@
 #include "node/core/membership/fleet.h"
 #include "node/core/replication/anti_entropy.h"
 #include "node/core/replication/ledger.h"
-#include "node/core/self/self.h"
+#include "node/core/state/self.h"
 #include "node/core/transport/links.h"
-#include "proto/envelope.h"
-#include "proto/message.h"
-#include "proto/sorted.h"
+#include "proto/record/envelope.h"
+#include "proto/peer/message.h"
+#include "proto/base/sorted.h"
 
 #include <stdlib.h>
 

@@ -3,12 +3,12 @@
 // A locally signed record is sent at once to the replicas of the jobs that it mentions. It stays in memory
 // until it is durable locally and on every replica. If the local disk has failed, it stays and is sent to any
 // node that connects. Older and missed records are handled by anti_entropy.h. Records from peers arrive
-// through intake/ledger_receive.h.
+// through ingest/ledger_receive.h.
 #ifndef NODE_CORE_REPLICATION_REPLICATION_H
 #define NODE_CORE_REPLICATION_REPLICATION_H
 
-#include "proto/bytes.h"
-#include "proto/ids.h"
+#include "proto/base/bytes.h"
+#include "proto/base/ids.h"
 
 struct ledger;
 struct owner_rank;

@@ -5,8 +5,8 @@
 #include "node/core/effect.h"
 #include "node/core/job/jobs.h"
 #include "node/core/replication/ledger.h"
-#include "node/core/self/outbox.h"
-#include "node/core/self/self.h"
+#include "node/core/state/outbox.h"
+#include "node/core/state/self.h"
 
 static void trim(struct ledger *ledger, const char *name)
 {

@@ -6,7 +6,7 @@
 #ifndef NODE_CORE_REPLICATION_RETENTION_H
 #define NODE_CORE_REPLICATION_RETENTION_H
 
-#include "proto/name.h"
+#include "proto/base/name.h"
 
 struct ledger;
 

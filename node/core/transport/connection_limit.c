@@ -5,8 +5,8 @@
 #include "node/core/membership/fleet.h"
 #include "node/core/transport/links.h"
 #include "node/core/transport/net.h"
-#include "proto/address.h"
-#include "proto/ids.h"
+#include "proto/base/address.h"
+#include "proto/base/ids.h"
 
 #include <string.h>
 

@@ -1,12 +1,12 @@
 #include "node/core/transport/discovery.h"
 
 #include "gossip/gossip.h"
-#include "gossip/introducer.h"
+#include "gossip/bootstrap.h"
 #include "gossip/members.h"
 #include "gossip/random.h"
 #include "node/core/membership/fleet.h"
-#include "node/core/self/outbox.h"
-#include "node/core/self/self.h"
+#include "node/core/state/outbox.h"
+#include "node/core/state/self.h"
 #include "node/core/transport/net.h"
 #include "node/core/transport/peers.h"
 
@@ -150,7 +150,7 @@ void discovery_tick(struct net *net)
     bool is_lonely = is_alone(net);
     discovery->alone_ms = !is_lonely ? 0 : discovery->alone_ms ? discovery->alone_ms : net->self->now_ms;
     size_t live_count = members_live_count(members);
-    if (is_lonely || live_count <= 1) { // even a lone node may be an old backup or a clone (inbox/twin.h)
+    if (is_lonely || live_count <= 1) { // even a lone node may be an old backup or a clone (clone/clone_detection.h)
         broadcast(net, is_lonely);
         if (is_lonely)
             try_old_addresses(net);

@@ -6,9 +6,9 @@
 #include "gossip/random.h"
 #include "node/core/effect.h"
 #include "node/core/membership/fleet.h"
-#include "node/core/self/outbox.h"
-#include "node/core/self/self.h"
-#include "node/core/transport/door_guests.h"
+#include "node/core/state/outbox.h"
+#include "node/core/state/self.h"
+#include "node/core/join/join_sessions.h"
 #include "node/core/transport/net.h"
 
 #include <stdlib.h>

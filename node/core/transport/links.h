@@ -1,16 +1,16 @@
 // links.h - links: encrypted connections to other nodes, opened on demand.
 //
 // A message to a node without a link opens one and is queued until the handshake completes. Messages on a
-// link that breaks are lost; senders retry or are notified (inbox/links_lost.h). Idle links are closed. A
+// link that breaks are lost; senders retry or are notified (handlers/link_loss.h). Idle links are closed. A
 // peer is authenticated by the datagram key in its keys record; the caller signs its identity and sends its
-// records along (proto/caller.h). Incoming messages are handled by inbox/inbox.h.
+// records along (proto/peer/link_hello.h). Incoming messages are handled by handlers/peer_input.h.
 //
 // A detour is a link relayed by a third node, for a peer that cannot be reached directly:
 //
 //   A ---- direct link ----> C ---- direct link ----> B       no route between A and B
 //   A ======= DETOUR {to B, from A, channel, bytes} ====> B   a separate link with its own handshake
 //
-// The link's byte stream (proto/stream.h) is tunneled in messages through the relay. It is encrypted and
+// The link's byte stream (proto/transport/stream.h) is tunneled in messages through the relay. It is encrypted and
 // authenticated end to end, so the relay cannot read or forge anything. A relay forwards for one hop only,
 // from the original sender to a counted node. Any loss breaks the link, like a closed connection.
 //
@@ -20,11 +20,11 @@
 #ifndef NODE_CORE_TRANSPORT_LINKS_H
 #define NODE_CORE_TRANSPORT_LINKS_H
 
-#include "proto/address.h"
-#include "proto/bytes.h"
-#include "proto/ids.h"
-#include "proto/message.h"
-#include "proto/stream.h"
+#include "proto/base/address.h"
+#include "proto/base/bytes.h"
+#include "proto/base/ids.h"
+#include "proto/peer/message.h"
+#include "proto/transport/stream.h"
 
 struct net;
 
@@ -47,7 +47,7 @@ struct link {
     bool is_open;        // the handshake has completed
     bool is_accepted;
     bool is_from_member;     // inbound from an address of a known node
-    bool is_joining;         // the peer is joining with an invite token (intake/door.h)
+    bool is_joining;         // the peer is joining with an invite token (join/join_server.h)
     bool is_closing;         // close once all output is written
     bool is_reading;         // input is being handled; no more may be fed into the stream now
     struct record_id invite; // the invite that a joining peer uses
@@ -57,9 +57,9 @@ struct link {
     struct node_id via, far; // relay and destination of a detour, otherwise zero
     uint64_t channel;        // identifies a detour in relayed messages
     size_t unread_size;      // bytes written since the link last drained
-    struct buffer requests;  // deferred requests as {type u8, size u32, body}* (inbox/inbox.h)
+    struct buffer requests;  // deferred requests as {type u8, size u32, body}* (handlers/peer_input.h)
     struct buffer waiting;   // messages queued until the link opens, in the same format
-    unsigned topics;         // bit mask of the topics that sync.c has requested
+    unsigned topics;         // bit mask of the topics that table_sync.c has requested
     uint64_t queried_ms;     // time of the last request for the member list
     size_t takeover_count;   // unanswered takeover requests (ownership/takeover.c)
     uint64_t takeover_ms;    // time of the last takeover reply, or of the first request

@@ -6,12 +6,12 @@
 #include "gossip/members.h"
 #include "gossip/random.h"
 #include "node/core/membership/fleet.h"
-#include "node/core/self/outbox.h"
-#include "node/core/self/self.h"
+#include "node/core/state/outbox.h"
+#include "node/core/state/self.h"
 #include "node/core/transport/links.h"
 #include "node/core/transport/net.h"
-#include "node/core/transport/sync.h"
-#include "proto/datagram.h"
+#include "node/core/transport/table_sync.h"
+#include "proto/transport/datagram.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -1,16 +1,16 @@
 // peers.h - encrypted datagram sessions with the other nodes.
 //
 // A peer is a non-revoked node in the directory whose datagram key is known. Gossip packets are encrypted
-// under a session (proto/datagram.h). If there is none, a session is requested and a few packets are queued.
-// Incoming packets arrive through inbox/inbox.h and are decrypted and passed to gossip; invalid ones have no
+// under a session (proto/transport/datagram.h). If there is none, a session is requested and a few packets are queued.
+// Incoming packets arrive through handlers/peer_input.h and are decrypted and passed to gossip; invalid ones have no
 // effect.
 #ifndef NODE_CORE_TRANSPORT_PEERS_H
 #define NODE_CORE_TRANSPORT_PEERS_H
 
-#include "proto/address.h"
-#include "proto/bytes.h"
-#include "proto/datagram_local.h"
-#include "proto/ids.h"
+#include "proto/base/address.h"
+#include "proto/base/bytes.h"
+#include "proto/transport/datagram_local.h"
+#include "proto/base/ids.h"
 
 struct net;
 
@@ -31,7 +31,7 @@ struct peers_peer {
     size_t waiting_count;
     uint64_t requested_ms;
     uint64_t introduced_ms;
-    // The peer's state as last processed by inbox/fleet_follow.c.
+    // The peer's state as last processed by handlers/membership_change.c.
     bool was_counted;              // the peer was counted
     bool could_store;              // the peer's disk was working
     uint64_t seen_generation;      // generation in which the peer was last counted

@@ -7,7 +7,7 @@
 #include <sys/resource.h>
 
 #include "node/io/http/http_status.h"
-#include "node/io/socket.h"
+#include "node/os/socket.h"
 
 enum { READ_SIZE = 16 * 1024, BACKLOG = 1024, SWEEP_MS = 1000, LINGER_MS = 2000 };
 

@@ -17,8 +17,8 @@
 
 #include <uv.h>
 
-#include "proto/address.h"
-#include "proto/bytes.h"
+#include "proto/base/address.h"
+#include "proto/base/bytes.h"
 
 enum {
     HTTP_CLIENT_COUNT_MAX = 1000, // also limited to a quarter of RLIMIT_NOFILE

@@ -1,6 +1,6 @@
 #include "node/io/http/http_status.h"
 
-#include "proto/base.h"
+#include "proto/base/base.h"
 
 static const struct {
     unsigned status;

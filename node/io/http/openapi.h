@@ -2,7 +2,7 @@
 #ifndef NODE_IO_HTTP_OPENAPI_H
 #define NODE_IO_HTTP_OPENAPI_H
 
-#include "proto/bytes.h"
+#include "proto/base/bytes.h"
 
 void openapi_write(struct buffer *out);
 

@@ -6,14 +6,14 @@
 // The samples of a family must be contiguous, but replies arrive per node and per job. All replies are
 // therefore collected in compact form and written incrementally at the end. The job label is `name`, because
 // Prometheus reserves `job`. An unknown value is omitted, never reported as 0.
-#include "node/io/http/format.h"
+#include "node/io/http/response_format.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "proto/meter.h"
+#include "proto/local/metrics.h"
 
 struct node {
     struct control_meter report; // shallow copy whose pointers are invalid; the fields below hold that data

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "proto/wire.h"
+#include "proto/codec/wire.h"
 
 // clang-format off
 #define PART(kind)            (1u << CONTROL_REPLY_##kind)

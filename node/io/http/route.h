@@ -1,4 +1,4 @@
-// route.h - the API's route table: maps each URL to a request of proto/control.h.
+// route.h - the API's route table: maps each URL to a request of proto/local/control.h.
 //
 // The same table drives request parsing and the OpenAPI description (openapi.h). A query parameter sets the
 // request field of the same name. Every route also accepts `fields`, a comma-separated list of the keys to
@@ -6,7 +6,7 @@
 #ifndef NODE_IO_HTTP_ROUTE_H
 #define NODE_IO_HTTP_ROUTE_H
 
-#include "node/io/http/format.h"
+#include "node/io/http/response_format.h"
 #include "node/io/http/http.h"
 
 enum { ROUTE_PARAMETER_COUNT_MAX = 10 };

@@ -1,6 +1,6 @@
 #include "node/io/json/document.h"
 
-#include "node/core/calendar/instant.h"
+#include "node/calendar/instant.h"
 
 json_t *document_bytes(struct bytes text)
 {

@@ -7,7 +7,7 @@
 
 #include <jansson.h>
 
-#include "proto/ledger.h"
+#include "proto/record/ledger.h"
 
 json_t *document_text(const char *text);         // invalid UTF-8 is replaced by U+FFFD
 json_t *document_bytes(struct bytes text);       // like document_text, for arbitrary bytes

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "proto/reason.h"
+#include "proto/reason/reason.h"
 
 #define TEXT           "{\"type\":\"string\"}"
 #define COUNT          "{\"type\":\"integer\",\"minimum\":0}"

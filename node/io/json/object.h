@@ -8,7 +8,7 @@
 #define NODE_IO_JSON_OBJECT_H
 
 #include "node/io/json/document.h"
-#include "proto/resources.h"
+#include "proto/record/resources.h"
 
 struct object {
     json_t *json;     // borrowed; receives the keys, or NULL to discard them

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "node/io/store/ballast.h"
+#include "node/os/reserve_file.h"
 #include "node/io/store/writer.h"
 
 static void set_state(struct commit *commit, enum event_storage state)

@@ -6,9 +6,9 @@
 #ifndef NODE_IO_STORE_COMMIT_H
 #define NODE_IO_STORE_COMMIT_H
 
-#include "node/io/store/delivery.h"
+#include "node/io/store/reply_queue.h"
 #include "node/io/store/request.h"
-#include "node/io/store/retain.h"
+#include "node/io/store/prune.h"
 
 enum {
     // Size limit of a transaction, which keeps the WAL short; `is_sequel` writes may exceed it

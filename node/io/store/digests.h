@@ -7,7 +7,7 @@
 #define NODE_IO_STORE_DIGESTS_H
 
 #include "node/core/effect.h"
-#include "proto/message.h"
+#include "proto/peer/message.h"
 
 enum { DIGESTS_COUNT_MAX = 64 };
 

@@ -6,8 +6,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "proto/ids.h"
-#include "proto/member.h"
+#include "proto/base/ids.h"
+#include "proto/record/member.h"
 
 static const char name[] = "generation";
 

@@ -6,7 +6,7 @@
 #ifndef NODE_IO_STORE_GENERATION_H
 #define NODE_IO_STORE_GENERATION_H
 
-#include "proto/base.h"
+#include "proto/base/base.h"
 
 // Returns the stored generation, or 0 if the file is missing or has no valid slot.
 uint64_t generation_read(int directory);

@@ -3,13 +3,13 @@
 #ifndef NODE_IO_STORE_JOB_RECORDS_H
 #define NODE_IO_STORE_JOB_RECORDS_H
 
-#include "node/io/store/reading.h"
+#include "node/io/store/result_set.h"
 
 // Answers EFFECT_QUERY_JOBS with one row of job names. Sets `*ret_more` if the limit truncated the list.
 int job_records_names(struct reading *reading, const struct effect_query *query, bool *ret_more) WARN_UNUSED;
 
 // Answers EFFECT_QUERY_IDS with one row of record ids. The limit counts back from the newest due time and
-// never splits one, so equal sets are truncated alike, matching retain.h. A record is included while any of
+// never splits one, so equal sets are truncated alike, matching prune.h. A record is included while any of
 // its items for the job is stored. Its newest time for the job selects its window; cursors are in the first
 // window.
 int job_records_ids(struct reading *reading, const struct effect_query *query) WARN_UNUSED;

@@ -3,10 +3,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "node/core/ledger/row.h"
+#include "node/ledger/row.h"
 #include "node/io/store/job_records.h"
 #include "node/io/store/series.h"
-#include "proto/parts.h"
+#include "proto/record/spread.h"
 
 static int gather(struct reading *reading, const char *sql, const struct sql_value *values)
 {

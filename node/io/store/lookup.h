@@ -2,7 +2,7 @@
 #ifndef NODE_IO_STORE_LOOKUP_H
 #define NODE_IO_STORE_LOOKUP_H
 
-#include "node/io/store/reading.h"
+#include "node/io/store/result_set.h"
 
 enum {
     LOOKUP_LIMIT_MAX = 10000, // maximum number of due times, segments or event-log entries per reply
@@ -17,7 +17,7 @@ enum {
 int lookup_load(struct database *database, int64_t wall_ms, const struct reading_sink *sink) WARN_UNUSED;
 
 // Runs a query. Each item comes with all other items of the same due times and of their tasks
-// (proto/parts.h); these do not count towards the limit. Sets `*ret_more` if the limit truncated the result.
+// (proto/record/spread.h); these do not count towards the limit. Sets `*ret_more` if the limit truncated the result.
 // Returns STORE_TOO_COSTLY, without rows, if the query is too expensive.
 int lookup_query(struct database *database, const struct effect_query *query, const struct reading_sink *sink,
                  bool *ret_more) WARN_UNUSED;

@@ -10,7 +10,7 @@
 #ifndef NODE_IO_STORE_QUOTA_H
 #define NODE_IO_STORE_QUOTA_H
 
-#include "proto/ids.h"
+#include "proto/base/ids.h"
 
 struct series;
 

@@ -3,7 +3,7 @@
 #include <stdio.h>
 
 #include "node/io/store/database.h"
-#include "proto/ledger.h"
+#include "proto/record/ledger.h"
 
 static_assert(LEDGER_OPEN == 0 && LEDGER_OK == 9,
               "an index and several queries hard-code these status values");

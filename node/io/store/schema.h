@@ -14,7 +14,7 @@
 #ifndef NODE_IO_STORE_SCHEMA_H
 #define NODE_IO_STORE_SCHEMA_H
 
-#include "proto/base.h"
+#include "proto/base/base.h"
 
 struct database;
 

@@ -8,9 +8,9 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
-#include "node/io/clock.h"
-#include "node/io/memory.h"
-#include "node/io/store/ballast.h"
+#include "node/os/clock.h"
+#include "node/os/memory.h"
+#include "node/os/reserve_file.h"
 #include "node/io/store/commit.h"
 #include "node/io/store/generation.h"
 #include "node/io/store/lookup.h"

@@ -3,12 +3,12 @@
 #include <stdlib.h>
 #include <zstd.h>
 
-#include "node/core/ledger/row.h"
+#include "node/ledger/row.h"
 #include "node/io/store/job_records.h"
-#include "node/io/store/packet.h"
-#include "node/io/store/reading.h"
+#include "node/io/store/decoded_record.h"
+#include "node/io/store/result_set.h"
 #include "node/io/store/series.h"
-#include "proto/parts.h"
+#include "proto/record/spread.h"
 
 enum { PACK_LEVEL = 1 };
 

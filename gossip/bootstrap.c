@@ -1,0 +1,140 @@
+#include "gossip/bootstrap.h"
+
+#include "gossip/failure_detector.h"
+#include "gossip/state.h"
+
+static size_t fleet_count(const struct gossip *gossip)
+{
+    return MAX_OF(gossip->members.count, gossip->admitted_count);
+}
+
+// Scales a duration meant for INTRODUCER_MEMBER_MAX members down to the size of this fleet.
+static uint64_t scaled_ms(const struct gossip *gossip, uint64_t ms)
+{
+    return ms * MIN_OF(fleet_count(gossip), (size_t)INTRODUCER_MEMBER_MAX) / INTRODUCER_MEMBER_MAX;
+}
+
+static bool is_mass_start(const struct gossip *gossip)
+{
+    return gossip->begun_count * INTRODUCER_MANY_PART >= fleet_count(gossip);
+}
+
+// Returns the estimated end of the mass start.
+static uint64_t startup_end_ms(const struct gossip *gossip)
+{
+    uint64_t while_ms = scaled_ms(gossip, INTRODUCER_WHILE_MS);
+    // If no member list has arrived, the introducers are still starting or are down.
+    uint64_t since_ms =
+        gossip->listed_ms ? gossip->listed_ms : MIN_OF(gossip->now_ms, gossip->started_ms + 2 * while_ms);
+    since_ms = MAX_OF(since_ms, gossip->woke_ms); // after a suspension all members must be confirmed again
+    uint64_t quiet_ms = is_mass_start(gossip) ? gossip->begun_ms + INTRODUCER_QUIET_MS : 0;
+    return MIN_OF(MAX_OF(since_ms, quiet_ms) + while_ms, gossip->started_ms + INTRODUCER_STARTUP_MS);
+}
+
+bool introducer_is_startup(const struct gossip *gossip)
+{
+    return fleet_count(gossip) >= INTRODUCER_FLEET_MIN &&
+           gossip->now_ms < gossip->started_ms + INTRODUCER_STARTUP_MS;
+}
+
+uint64_t introducer_left_ms(const struct gossip *gossip)
+{
+    uint64_t end_ms = startup_end_ms(gossip);
+    bool has_met_all =
+        gossip->is_settled && !gossip->unheard_count && gossip->members.count >= gossip->admitted_count;
+    return has_met_all || !introducer_is_startup(gossip) ? 0
+                                                         : MAX_OF(end_ms, gossip->now_ms) - gossip->now_ms;
+}
+
+// Returns the live member at index `place` in id order, or this node if there is none.
+static struct members_node *find_live(const struct gossip *gossip, size_t place)
+{
+    for (size_t i = 0; i < gossip->members.count; i++) {
+        struct members_node *node = gossip->members.nodes[i];
+        if (members_is_live(node) && place-- == 0)
+            return node;
+    }
+    return members_find(&gossip->members, &gossip->members.self);
+}
+
+static size_t ring_count(const struct gossip *gossip)
+{
+    size_t count = MAX_OF(fleet_count(gossip) / INTRODUCER_CLIENT_COUNT, (size_t)INTRODUCER_COUNT + 1);
+    return MAX_OF(MIN_OF(count, members_live_count(&gossip->members)), (size_t)1);
+}
+
+// Returns this node's position in the ring of introducers, or `count` if it is not an introducer.
+static size_t ring_place(const struct gossip *gossip, size_t count)
+{
+    size_t place = 0;
+    for (size_t i = 0; place < count && !members_is_self(&gossip->members, gossip->members.nodes[i]); i++)
+        place += members_is_live(gossip->members.nodes[i]);
+    return place;
+}
+
+struct members_node *introducer_at(const struct gossip *gossip, size_t number)
+{
+    size_t count = ring_count(gossip), own = ring_place(gossip, count);
+    const uint8_t *id = gossip->members.self.b;
+    size_t place = own < count ? own + 1 : (size_t)id[1] << 8 | id[2];
+    struct members_node *inviter = members_find(&gossip->members, &gossip->inviter);
+    struct members_node *nearest = find_live(gossip, place % count);
+    // New nodes cannot identify the introducers yet. They all contact their inviter, so it has the best
+    // member list.
+    bool is_early =
+        2 * gossip->members.count < gossip->admitted_count || !gossip_was_equal(gossip, GOSSIP_TABLE);
+    bool stays = own < count ? number == INTRODUCER_COUNT - 1
+                             : fleet_count(gossip) <= INTRODUCER_GUEST_MAX || !members_is_trusted(nearest);
+    if (inviter && members_is_trusted(inviter) && (is_early || stays))
+        return inviter;
+    if (own == count && members_is_trusted(nearest))
+        return nearest;
+    return find_live(gossip, (place + number) % count);
+}
+
+bool introducer_is(const struct gossip *gossip, const struct members_node *node)
+{
+    for (size_t i = 0; i < INTRODUCER_COUNT; i++)
+        if (introducer_at(gossip, i) == node)
+            return true;
+    return false;
+}
+
+void introducer_listed(struct gossip *gossip, const struct node_id *sender)
+{
+    if (gossip->listed_ms)
+        return;
+    gossip->listed_ms = gossip->now_ms;
+    if (gossip->members.count < INTRODUCER_FLEET_MIN)
+        gossip->inviter = *sender;
+}
+
+// Pings an introducer if needed and requests its member list. The request does not wait for the ack, because
+// a busy introducer drops datagrams.
+static void query_introducer(struct gossip *gossip, struct members_node *node)
+{
+    bool is_fresh = node->answered && gossip->now_ms < node->heard_ms + 2 * gossip->interval_ms;
+    if (!is_fresh || !gossip_was_equal(gossip, GOSSIP_TABLE))
+        judge_check(gossip, node, NULL);
+    if (members_is_trusted(node) && !members_is_self(&gossip->members, node))
+        outputs_add(&gossip->outbox, &(struct gossip_output){
+                                         .kind = GOSSIP_DIFFERS, .node = node->id, .what = GOSSIP_MEMBERS});
+}
+
+void introducer_tick(struct gossip *gossip)
+{
+    if (gossip->now_ms < gossip->introducer_ms || !introducer_left_ms(gossip))
+        return;
+    gossip->introducer_ms = gossip->now_ms + scaled_ms(gossip, INTRODUCER_AGAIN_MS);
+    if (is_mass_start(gossip))
+        probe_lag(&gossip->probe, scaled_ms(gossip, INTRODUCER_LAG_MS), gossip->now_ms);
+    size_t count = ring_count(gossip);
+    bool is_patient = ring_place(gossip, count) == count && !introducer_at(gossip, 0)->unanswered;
+    for (size_t i = 0; i < (is_patient ? 1 : INTRODUCER_COUNT); i++)
+        query_introducer(gossip, introducer_at(gossip, i));
+}
+
+uint64_t introducer_deadline_ms(const struct gossip *gossip)
+{
+    return introducer_left_ms(gossip) ? gossip->introducer_ms : UINT64_MAX;
+}

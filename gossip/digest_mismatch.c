@@ -1,0 +1,118 @@
+#include "gossip/digest_mismatch.h"
+
+#include "gossip/packet_builder.h"
+#include "gossip/bootstrap.h"
+#include "gossip/failure_detector.h"
+#include "gossip/state.h"
+
+static bool is_different(enum gossip_what what, const struct packet_summary *ours,
+                         const struct packet_summary *theirs)
+{
+    switch (what) {
+    case GOSSIP_MEMBERS:
+        return !packet_fingerprint_equal(&ours->members, &theirs->members);
+    case GOSSIP_TABLE:
+        return !packet_fingerprint_equal(&ours->table, &theirs->table);
+    case GOSSIP_AUTHORITY: // a peer that is behind starts the sync itself
+        return theirs->authority_number > ours->authority_number ||
+               (theirs->authority_number == ours->authority_number &&
+                !packet_fingerprint_equal(&ours->authority_head, &theirs->authority_head));
+    case GOSSIP_WHAT_COUNT:
+        break;
+    }
+    return false;
+}
+
+static void mismatch_equal(struct gossip *gossip, const struct node_id *peer, enum gossip_what what)
+{
+    struct mismatch *mismatch = &gossip->mismatch;
+    mismatch->kinds[what].was_equal = true;
+    mismatch->kinds[what].backoff_ms = 0;
+    // An ack only proves equality as of when the ping was sent, so ignore it right after a change.
+    if (what == GOSSIP_TABLE && gossip->now_ms >= mismatch->changed_ms + GOSSIP_ROUND_MS &&
+        !gossip_is_shared(gossip))
+        mismatch->holder = *peer;
+}
+
+static void mismatch_report(struct gossip *gossip, const struct node_id *peer, enum gossip_what what)
+{
+    struct mismatch *mismatch = &gossip->mismatch;
+    bool is_too_early =
+        introducer_left_ms(gossip) &&
+        !introducer_is(gossip, members_find(&gossip->members, peer)); // that peer is still starting too
+    if (gossip->now_ms < mismatch->kinds[what].next_ms || is_too_early)
+        return;
+    // No backoff at startup, when each sync makes progress
+    bool is_starting = gossip->now_ms - gossip->started_ms < GOSSIP_STARTING_MS;
+    uint64_t backoff_ms = is_starting ? 0 : 2 * mismatch->kinds[what].backoff_ms;
+    backoff_ms = MAX_OF(backoff_ms, (uint64_t)MISMATCH_BACKOFF_MS_MIN);
+    backoff_ms = MIN_OF(backoff_ms, (uint64_t)MISMATCH_BACKOFF_MS_MAX);
+    mismatch->kinds[what].backoff_ms = backoff_ms;
+    mismatch->kinds[what].next_ms = gossip->now_ms + backoff_ms;
+    mismatch->kinds[what].asked_ms = gossip->now_ms;
+    outputs_add(&gossip->outbox,
+                &(struct gossip_output){.kind = GOSSIP_DIFFERS, .node = *peer, .what = what});
+}
+
+// Returns true if the mismatch with this peer has persisted. Otherwise schedules a second check if none is
+// pending.
+static bool has_lasted(struct gossip *gossip, const struct node_id *peer)
+{
+    struct mismatch *mismatch = &gossip->mismatch;
+    if (!mismatch->has_peer) {
+        mismatch->has_peer = true;
+        mismatch->peer = *peer;
+        mismatch->first_ms = gossip->now_ms;
+        mismatch->recheck_ms = gossip->now_ms + MISMATCH_LASTS_MS;
+        return false;
+    }
+    return node_id_equal(&mismatch->peer, peer) && gossip->now_ms >= mismatch->first_ms + MISMATCH_LASTS_MS;
+}
+
+void mismatch_compare(struct gossip *gossip, const struct node_id *peer, const struct packet_summary *theirs)
+{
+    struct mismatch *mismatch = &gossip->mismatch;
+    struct packet_summary ours = courier_summary(gossip);
+    bool any = false, lasted = false;
+    for (enum gossip_what what = 0; what < GOSSIP_WHAT_COUNT; what++) {
+        if (!theirs || !is_different(what, &ours, theirs)) {
+            mismatch_equal(gossip, peer, what);
+            continue;
+        }
+        any = true;
+        uint64_t asked_ms = mismatch->kinds[what].asked_ms;
+        bool has_asked = asked_ms && gossip->now_ms < asked_ms + MISMATCH_ASKED_MS;
+        bool at_once = what == GOSSIP_AUTHORITY || !mismatch->kinds[what].was_equal || has_asked;
+        lasted = has_lasted(gossip, peer) || lasted;
+        if (at_once || lasted)
+            mismatch_report(gossip, peer, what);
+    }
+    if (mismatch->has_peer && node_id_equal(&mismatch->peer, peer) && (!any || lasted))
+        mismatch->has_peer = false;
+}
+
+void mismatch_tick(struct gossip *gossip)
+{
+    struct mismatch *mismatch = &gossip->mismatch;
+    if (!mismatch->has_peer || gossip->now_ms < mismatch->recheck_ms)
+        return;
+    struct members_node *node = members_find(&gossip->members, &mismatch->peer);
+    bool is_over = gossip->now_ms >= mismatch->first_ms + 3 * MISMATCH_LASTS_MS;
+    if (!node || !members_is_live(node) || is_over) {
+        mismatch->has_peer = false;
+        return;
+    }
+    mismatch->recheck_ms = gossip->now_ms + MISMATCH_LASTS_MS;
+    node->is_mtu_test = !node->small_mtu_ms; // the peer may have missed rumors because of a small MTU
+    judge_check(gossip, node, NULL);
+}
+
+uint64_t mismatch_deadline_ms(const struct mismatch *mismatch)
+{
+    return mismatch->has_peer ? mismatch->recheck_ms : UINT64_MAX;
+}
+
+void mismatch_restart(struct mismatch *mismatch)
+{
+    *mismatch = (struct mismatch){.changed_ms = mismatch->changed_ms};
+}

@@ -1,0 +1,43 @@
+// digest_mismatch.h - compares digests with peers and decides when to start anti-entropy.
+//
+// Digests differ briefly while a rumor spreads, and syncing then would be wasteful. A mismatch is therefore
+// reported only if a second check of the same peer confirms it, with exponential backoff while it persists.
+// It is reported immediately if this node has not matched any peer since starting, or has just synced (that
+// peer may have been missing the same records). The authority log only grows, so a node that is behind on it
+// also syncs immediately.
+#ifndef GOSSIP_DIGEST_MISMATCH_H
+#define GOSSIP_DIGEST_MISMATCH_H
+
+#include "gossip/gossip.h"
+
+enum {
+    MISMATCH_LASTS_MS = 1500, // delay before the second check
+    MISMATCH_ASKED_MS = 3000, // a mismatch this soon after a report is reported immediately
+    MISMATCH_BACKOFF_MS_MIN = 500,
+    MISMATCH_BACKOFF_MS_MAX = 60000,
+};
+
+struct mismatch {
+    struct {
+        bool was_equal;      // some peer has matched since the start or the last suspension
+        uint64_t next_ms;    // earliest time for the next report
+        uint64_t asked_ms;   // time of the last report, or 0 if none
+        uint64_t backoff_ms; // current backoff, or 0 if none
+    } kinds[GOSSIP_WHAT_COUNT];
+    struct node_id holder; // a peer known to have our current job table, or zero
+    uint64_t changed_ms;   // time at which our job table last changed
+    struct node_id peer;   // the peer to check again
+    bool has_peer;
+    uint64_t first_ms;   // time at which the mismatch with `peer` was first seen
+    uint64_t recheck_ms; // time of the next check
+};
+
+// Compares a peer's digests with ours and reports lasting mismatches. `theirs` is NULL if the peer found them
+// equal.
+void mismatch_compare(struct gossip *gossip, const struct node_id *peer, const struct packet_summary *theirs);
+// Probes the mismatched peer again when its second check is due.
+void mismatch_tick(struct gossip *gossip);
+uint64_t mismatch_deadline_ms(const struct mismatch *mismatch);
+void mismatch_restart(struct mismatch *mismatch);
+
+#endif

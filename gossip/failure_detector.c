@@ -1,0 +1,472 @@
+#include "gossip/failure_detector.h"
+
+#include "gossip/bootstrap.h"
+#include "gossip/state.h"
+
+static struct probe_time time_of(const struct gossip *gossip)
+{
+    return (struct probe_time){gossip->now_ms, gossip->wall_ms};
+}
+
+// Returns the period over which checks are spread. This keeps the fleet from probing a new member all at
+// once, and most checks become unnecessary when another node vouches first.
+static uint64_t spread_ms(const struct gossip *gossip)
+{
+    return MIN_OF((uint64_t)JUDGE_CHECK_SPREAD_MS * members_live_count(&gossip->members),
+                  (uint64_t)JUDGE_CHECK_SPREAD_MS_MAX);
+}
+
+static uint64_t check_in_ms(struct gossip *gossip, const struct members_node *node)
+{
+    uint64_t left_ms = introducer_left_ms(gossip);
+    if (left_ms && introducer_at(gossip, 0) == node)
+        return random_below(&gossip->random, JUDGE_CHECK_SPREAD_MS);
+    return left_ms + random_below(&gossip->random, spread_ms(gossip));
+}
+
+static void set_timer(struct gossip *gossip, struct members_node *node, uint64_t due_ms)
+{
+    node->timed = node->state;
+    timers_set(&gossip->members.timers, &node->timer, due_ms);
+}
+
+static bool has_timer(const struct members_node *node)
+{
+    return node->timer.position && node->timed == node->state;
+}
+
+uint64_t judge_patience_ms(const struct gossip *gossip)
+{
+    return 2 * suspicion_minimum_ms(members_live_count(&gossip->members)) + 3000;
+}
+
+void judge_start(struct gossip *gossip)
+{
+    gossip->is_settled = false;
+    gossip->settle_ms = gossip->now_ms + judge_patience_ms(gossip);
+    gossip->failures = 0;
+}
+
+static uint64_t suspicion_ends_ms(const struct gossip *gossip, const struct members_node *node)
+{
+    uint64_t minimum_ms = suspicion_minimum_ms(members_live_count(&gossip->members));
+    // A member with a long probe interval refutes late
+    minimum_ms = MAX_OF(minimum_ms, 2 * members_interval_ms(node));
+    return node->state_ms +
+           suspicion_timeout_ms(minimum_ms, MAX_OF(node->accusation_count, (size_t)1), gossip->needed);
+}
+
+void judge_reset_timer(struct gossip *gossip, struct members_node *node)
+{
+    if (members_is_self(&gossip->members, node))
+        return;
+    switch (node->state) {
+    case MEMBERS_ALIVE:
+        if (node->heard && !node->unanswered)
+            timers_remove(&gossip->members.timers, &node->timer);
+        else if (!has_timer(node))
+            set_timer(gossip, node, gossip->now_ms + check_in_ms(gossip, node));
+        return;
+    case MEMBERS_SUSPECT:
+        set_timer(gossip, node, suspicion_ends_ms(gossip, node));
+        return;
+    case MEMBERS_DEAD:
+    case MEMBERS_LEFT:
+        node->reached = (struct address){0}; // the member may return at a different address
+        set_timer(gossip, node, node->state_ms + GOSSIP_FORGET_MS);
+        return;
+    case MEMBERS_STATE_COUNT:
+        break;
+    }
+    assert(false);
+}
+
+void judge_check(struct gossip *gossip, struct members_node *node, const struct address *at)
+{
+    enum probe_kind kind = members_is_live(node) ? PROBE_CHECK : PROBE_CONTACT;
+    probe_start(&gossip->probe, node, kind, time_of(gossip), at);
+}
+
+static void sample_clock(struct gossip *gossip, struct members_node *node, const struct judge_ack *ack)
+{
+    struct clock_offset_sample sample = {
+        .sent_ms = ack->ping.sent_ms,
+        .received_ms = gossip->now_ms,
+        .sent_wall_ms = ack->ping.sent_wall_ms,
+        .received_wall_ms = gossip->wall_ms,
+        .peer_wall_ms = ack->peer_wall_ms,
+    };
+    if (ack->ping.sent_ms >= node->clock_since_ms)
+        clock_offset_add(&node->clock, &sample);
+    if (node->clock.known)
+        node->clock_before_ms = node->clock.offset_ms;
+    node->clock_doubted = ack->is_doubted;
+}
+
+// Updates the path MTU state from an ack. One lost large ping may be chance, so the test is repeated
+// immediately.
+static void update_path_mtu(struct gossip *gossip, struct members_node *node, const struct judge_ack *ack)
+{
+    if (!ack->ping.is_large_known)
+        return;
+    if (!ack->ping.is_large_lost) {
+        node->is_mtu_test = false;
+        node->large_losses = 0;
+        node->small_mtu_ms = 0;
+        return;
+    }
+    node->is_mtu_test = ++node->large_losses < JUDGE_LARGE_LOSSES_MAX;
+    if (node->is_mtu_test)
+        judge_check(gossip, node, NULL);
+    else
+        node->small_mtu_ms = gossip->now_ms + JUDGE_SMALL_MTU_MS;
+}
+
+void judge_acked(struct gossip *gossip, struct members_node *node, const struct judge_ack *ack)
+{
+    gossip->failures = 0;
+    node->attempts = node->stream_acks = 0;
+    node->is_behind = false;
+    roundtrip_add(&node->roundtrip, gossip->now_ms - ack->ping.sent_ms);
+    sample_clock(gossip, node, ack);
+    members_confirm(&gossip->members, node, gossip->now_ms, true, gossip->now_ms);
+    judge_reset_timer(gossip, node);
+    node->reached = ack->ping.pinged;
+    update_path_mtu(gossip, node, ack);
+}
+
+void judge_stream_acked(struct gossip *gossip, struct members_node *node, uint64_t sent_ms)
+{
+    gossip->failures = 0;
+    if (members_is_self(&gossip->members, node) || node->state == MEMBERS_LEFT ||
+        (node->state == MEMBERS_DEAD && sent_ms <= node->state_ms))
+        return; // the member left, or was declared dead after this ping was sent
+    node->stream_acks++;
+    node->is_behind = false;
+    members_confirm(&gossip->members, node, sent_ms, true, gossip->now_ms);
+    judge_reset_timer(gossip, node);
+}
+
+uint64_t judge_fresh_ms(const struct gossip *gossip)
+{
+    return (introducer_is_startup(gossip) ? JUDGE_FRESH_STARTUP : JUDGE_FRESH) * gossip->interval_ms;
+}
+
+void judge_vouched(struct gossip *gossip, struct members_node *node, const struct node_id *from,
+                   uint64_t age_ms)
+{
+    const struct members_node *voucher = members_find(&gossip->members, from);
+    if (!voucher || !members_is_trusted(voucher) || voucher == node ||
+        members_is_self(&gossip->members, node) || age_ms > judge_fresh_ms(gossip) ||
+        age_ms > gossip->now_ms || node->state == MEMBERS_LEFT)
+        return;
+    uint64_t at_ms = gossip->now_ms - age_ms;
+    if (node->state == MEMBERS_DEAD && (node->accusation_count || at_ms <= node->state_ms))
+        return; // the member must refute the suspicion, or the ack predates its death
+    members_confirm(&gossip->members, node, at_ms, false, gossip->now_ms);
+    judge_reset_timer(gossip, node);
+}
+
+void judge_on_packet(struct gossip *gossip, struct members_node *node)
+{
+    if ((node->heard && !introducer_is_startup(gossip)) || node->state != MEMBERS_ALIVE)
+        return; // during bootstrap the contact time is refreshed, because peers receive it
+    if (gossip->woke_ms && gossip->now_ms < gossip->woke_ms + JUDGE_UNREAD_MS) {
+        judge_check(gossip, node, NULL);
+        return;
+    }
+    members_confirm(&gossip->members, node, gossip->now_ms, false, gossip->now_ms);
+    judge_reset_timer(gossip, node);
+}
+
+void judge_sign_suspicion(struct gossip *gossip, const struct members_node *node)
+{
+    struct member_suspicion body = {node->id, node->generation, node->incarnation, 0};
+    outputs_add(&gossip->outbox,
+                &(struct gossip_output){.kind = GOSSIP_SIGN_SUSPICION, .node = node->id, .suspicion = body});
+}
+
+// Applies the suspicions signed by the helpers of a failed probe, then requests our own.
+static void accuse(struct gossip *gossip, struct members_node *node, const struct probe_action *action)
+{
+    for (size_t i = 0; i < action->suspicion_count; i++)
+        outputs_add(&gossip->outbox, &(struct gossip_output){.kind = GOSSIP_DELIVER,
+                                                             .class = RUMOR_SUSPICION,
+                                                             .data = buffer_view(&action->suspicions[i]),
+                                                             .vouched_ms = GOSSIP_NOT_VOUCHED});
+    if (node->accusing || members_find_accusation(node, &gossip->members.self))
+        return;
+    node->accusing = true;
+    judge_sign_suspicion(gossip, node);
+}
+
+// Counts a failed probe of a member that has never answered. Such a member is marked dead locally, without a
+// suspicion.
+static void count_no_reply(struct gossip *gossip, struct members_node *node)
+{
+    if (node->state != MEMBERS_ALIVE)
+        return;
+    node->unanswered++;
+    if (node->unanswered >= JUDGE_SILENCES_MAX) {
+        members_move(&gossip->members, node, MEMBERS_DEAD, gossip->now_ms);
+        judge_reset_timer(gossip, node);
+        return;
+    }
+    uint64_t half_ms = gossip->interval_ms / 2;
+    set_timer(gossip, node, gossip->now_ms + half_ms + random_below(&gossip->random, half_ms));
+}
+
+// Schedules an early probe of every alive member, instead of one per interval.
+static void check_all(struct gossip *gossip)
+{
+    for (size_t i = 0; i < gossip->members.count; i++) {
+        struct members_node *node = gossip->members.nodes[i];
+        if (node->state == MEMBERS_ALIVE && !has_timer(node) && !members_is_self(&gossip->members, node))
+            set_timer(gossip, node, gossip->now_ms + check_in_ms(gossip, node));
+    }
+}
+
+void judge_failed(struct gossip *gossip, struct probe_action *action)
+{
+    struct members_node *node = members_find(&gossip->members, &action->target);
+    if (action->probe != PROBE_CONTACT && ++gossip->failures == JUDGE_ISOLATED_COUNT)
+        check_all(gossip); // detect a partition quickly so that this side can continue
+    if (node && members_is_live(node)) {
+        if (node->answered)
+            accuse(gossip, node, action);
+        else
+            count_no_reply(gossip, node);
+    }
+    for (size_t i = 0; i < action->suspicion_count; i++)
+        buffer_deinit(&action->suspicions[i]);
+    action->suspicion_count = 0;
+}
+
+void judge_refute(struct gossip *gossip, const struct node_id *sender)
+{
+    bool is_listed =
+        node_id_is_zero(sender) || node_id_is_among(sender, gossip->accusers, gossip->accuser_count);
+    if (!is_listed && gossip->accuser_count < COUNT_OF(gossip->accusers))
+        gossip->accusers[gossip->accuser_count++] = *sender;
+    if (!gossip->is_signing)
+        gossip->sign_ms =
+            MIN_OF(gossip->sign_ms, MAX_OF(gossip->now_ms, gossip->signed_ms + JUDGE_REFUTE_MS));
+}
+
+// Returns when to sign a new alive record. Changes during startup are batched, because every node must verify
+// each version.
+static uint64_t renewal_ms(const struct gossip *gossip)
+{
+    uint64_t pause_ms = JUDGE_REFUTE_MS, count = members_live_count(&gossip->members);
+    if (!gossip->signed_ms || (!gossip->is_outdated && !gossip->is_inexact))
+        return UINT64_MAX;
+    if (!gossip->is_outdated) // jittered by node id so that nodes do not sign together
+        return gossip->signed_ms + GOSSIP_STARTING_MS +
+               GOSSIP_LATER_MEMBER_MS * count * (256 + gossip->members.self.b[0]) / 256;
+    if (gossip->signed_ms - gossip->started_ms < GOSSIP_STARTING_MS)
+        pause_ms = GOSSIP_RENEW_MS + GOSSIP_RENEW_MEMBER_MS * count;
+    return gossip->signed_ms + MIN_OF(pause_ms, (uint64_t)GOSSIP_STARTING_MS);
+}
+
+static void sign_alive(struct gossip *gossip)
+{
+    const struct members_node *self = members_find(&gossip->members, &gossip->members.self);
+    gossip->sign_ms = UINT64_MAX;
+    gossip->is_outdated = gossip->is_inexact = false;
+    if (self->state == MEMBERS_LEFT) // a new alive claim would cancel the leave
+        return;
+    gossip->is_signing = true;
+    gossip->signed_ms = gossip->now_ms;
+    outputs_add(&gossip->outbox, &(struct gossip_output){.kind = GOSSIP_SIGN_ALIVE,
+                                                         .node = self->id,
+                                                         .incarnation = self->incarnation + 1});
+}
+
+static void node_due(struct gossip *gossip, struct members_node *node)
+{
+    switch (node->state) {
+    case MEMBERS_ALIVE:
+        if (introducer_left_ms(gossip) && introducer_at(gossip, 0) != node) {
+            set_timer(gossip, node, gossip->now_ms + check_in_ms(gossip, node));
+            return;
+        }
+        judge_check(gossip, node, NULL);
+        if (members_is_counted(node) && !node->unanswered)
+            timers_remove(&gossip->members.timers, &node->timer);
+        else // fallback in case the probe did not start; its result resets the timer
+            set_timer(gossip, node, gossip->now_ms + 2 * gossip->interval_ms);
+        return;
+    case MEMBERS_SUSPECT:
+        members_move(&gossip->members, node, MEMBERS_DEAD, gossip->now_ms);
+        judge_reset_timer(gossip, node);
+        return;
+    case MEMBERS_DEAD:
+    case MEMBERS_LEFT:
+        members_remove(&gossip->members, node);
+        return;
+    case MEMBERS_STATE_COUNT:
+        break;
+    }
+    assert(false);
+}
+
+// Occasionally probes a random dead member, so that each gets about one probe per interval from the whole
+// fleet.
+static void contact_dead(struct gossip *gossip)
+{
+    size_t dead = gossip->members.in_state[MEMBERS_DEAD];
+    if (!dead || random_below(&gossip->random, members_live_count(&gossip->members)) >= dead)
+        return;
+    uint64_t chosen = random_below(&gossip->random, dead);
+    for (size_t i = 0; i < gossip->members.count; i++) {
+        struct members_node *node = gossip->members.nodes[i];
+        if (node->state != MEMBERS_DEAD || chosen-- > 0)
+            continue;
+        bool is_long_dead = gossip->now_ms - node->state_ms > JUDGE_LONG_DEAD_MS;
+        if (!is_long_dead || !random_below(&gossip->random, 10))
+            judge_check(gossip, node, NULL);
+        return;
+    }
+}
+
+static bool is_reached(const struct gossip *gossip, const struct address *address)
+{
+    for (size_t i = 0; i < gossip->members.count; i++) {
+        const struct members_node *node = gossip->members.nodes[i];
+        if (members_is_counted(node) && address_equal(&node->reached, address))
+            return true;
+    }
+    return false;
+}
+
+// Occasionally contacts a seed, even when all is well, to detect an unnoticed partition.
+static void contact_seed(struct gossip *gossip)
+{
+    bool is_alone = members_live_count(&gossip->members) == 1;
+    if (!gossip->seed_count || (!is_alone && random_below(&gossip->random, 10)))
+        return;
+    const struct address *seed = &gossip->seeds[gossip->seed_next++ % gossip->seed_count];
+    if (!is_reached(gossip, seed))
+        outputs_add(&gossip->outbox, &(struct gossip_output){.kind = GOSSIP_CONTACT, .address = *seed});
+}
+
+// Returns true if admitted nodes are missing from the member list of a newly joined node; they may already
+// own jobs. Matching the inviter's list proves nothing while that list is empty.
+static bool awaits_members(const struct gossip *gossip)
+{
+    size_t count = gossip->members.count;
+    return gossip->seed_count && count < gossip->admitted_count &&
+           (count == 1 || !gossip_was_equal(gossip, GOSSIP_MEMBERS));
+}
+
+static void check_settled(struct gossip *gossip)
+{
+    if (introducer_left_ms(gossip)) // members skipped during bootstrap still need probing
+        gossip->settle_ms = MAX_OF(gossip->settle_ms, gossip->now_ms + introducer_left_ms(gossip) +
+                                                          spread_ms(gossip) + gossip->interval_ms);
+    bool is_over = gossip->now_ms >= gossip->settle_ms;
+    bool is_waiting = awaits_members(gossip);
+    for (size_t i = 0; i < gossip->members.count && (is_over || !is_waiting); i++) {
+        struct members_node *node = gossip->members.nodes[i];
+        if (!members_is_live(node) || node->heard)
+            continue;
+        is_waiting = true;
+        if (is_over && node->state == MEMBERS_ALIVE && node->unanswered) {
+            members_move(&gossip->members, node, MEMBERS_DEAD, gossip->now_ms);
+            judge_reset_timer(gossip, node);
+        }
+    }
+    if (is_waiting && !is_over)
+        return;
+    gossip->is_settled = true;
+    outputs_add(&gossip->outbox, &(struct gossip_output){.kind = GOSSIP_SETTLED});
+}
+
+// Recomputes how many accusers are needed. In a small partition the number falls as members become suspect.
+static void recount_accusers(struct gossip *gossip)
+{
+    size_t trusted = 0;
+    gossip->unheard_count = 0;
+    for (size_t i = 0; i < gossip->members.count; i++) {
+        const struct members_node *node = gossip->members.nodes[i];
+        trusted += members_is_trusted(node);
+        gossip->unheard_count += members_is_live(node) && !node->heard;
+    }
+    size_t needed = suspicion_accusers_needed(trusted);
+    if (needed == gossip->needed)
+        return;
+    gossip->needed = needed;
+    for (size_t i = 0; i < gossip->members.count; i++)
+        if (gossip->members.nodes[i]->state == MEMBERS_SUSPECT)
+            judge_reset_timer(gossip, gossip->members.nodes[i]);
+}
+
+void judge_tick(struct gossip *gossip)
+{
+    struct timers_entry *first;
+    if (gossip->members.change_count != gossip->considered) {
+        gossip->considered = gossip->members.change_count;
+        recount_accusers(gossip);
+    }
+    while ((first = timers_first(&gossip->members.timers)) && first->due_ms <= gossip->now_ms)
+        node_due(gossip, CONTAINER_OF(first, struct members_node, timer));
+    if (MIN_OF(gossip->sign_ms, renewal_ms(gossip)) <= gossip->now_ms)
+        sign_alive(gossip);
+    if (gossip->contact_ms <= gossip->now_ms) {
+        gossip->contact_ms = gossip->now_ms + gossip->interval_ms;
+        contact_dead(gossip);
+        contact_seed(gossip);
+    }
+    introducer_tick(gossip);
+    if (!gossip->is_settled)
+        check_settled(gossip);
+}
+
+uint64_t judge_deadline_ms(const struct gossip *gossip)
+{
+    const struct timers_entry *first = timers_first(&gossip->members.timers);
+    uint64_t deadline_ms = MIN_OF(MIN_OF(gossip->sign_ms, renewal_ms(gossip)), gossip->contact_ms);
+    deadline_ms = MIN_OF(deadline_ms, introducer_deadline_ms(gossip));
+    if (first)
+        deadline_ms = MIN_OF(deadline_ms, first->due_ms);
+    return gossip->is_settled ? deadline_ms : MIN_OF(deadline_ms, gossip->settle_ms);
+}
+
+void judge_late(struct gossip *gossip)
+{
+    probe_extend(&gossip->probe, gossip->now_ms);
+    relay_cancel_all(&gossip->relays);
+}
+
+static void cancel_probes(struct gossip *gossip)
+{
+    probe_cancel_all(&gossip->probe, gossip->now_ms);
+    relay_cancel_all(&gossip->relays);
+}
+
+void judge_moved(struct gossip *gossip)
+{
+    cancel_probes(gossip); // replies to pending probes would go to our old address
+    for (size_t i = 0; i < gossip->members.count; i++)
+        gossip->members.nodes[i]->is_behind = !members_is_self(&gossip->members, gossip->members.nodes[i]);
+    check_all(gossip);
+}
+
+void judge_gap(struct gossip *gossip)
+{
+    cancel_probes(gossip);
+    gossip->woke_ms = gossip->now_ms;
+    judge_start(gossip);
+    mismatch_restart(&gossip->mismatch);
+    for (size_t i = 0; i < gossip->members.count; i++) {
+        struct members_node *node = gossip->members.nodes[i];
+        if (members_is_self(&gossip->members, node) || !members_is_live(node))
+            continue;
+        members_unconfirm(&gossip->members, node, gossip->now_ms);
+        node->accusing = false;
+        timers_remove(&gossip->members.timers, &node->timer);
+        if (node->state == MEMBERS_SUSPECT)
+            node->state_ms = gossip->now_ms; // restart the timer; a refutation may have been missed
+        judge_reset_timer(gossip, node);
+    }
+}

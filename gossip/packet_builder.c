@@ -1,0 +1,332 @@
+#include "gossip/packet_builder.h"
+
+#include "gossip/bootstrap.h"
+#include "gossip/state.h"
+#include "proto/record/envelope.h"
+
+#include <string.h>
+
+enum {
+    CORRECTION_MS = 200, // minimum interval between corrections sent to one member
+    WARNER_COUNT = 8,    // approximate number of nodes in the fleet that send a clone warning
+};
+
+struct draft {
+    struct gossip *gossip;
+    struct courier_target stop;
+    struct packet packet;
+    size_t size_max;     // size limit of the packet, or 0 until it is chosen for the receiver
+    struct buffer items; // owned
+};
+
+struct packet_summary courier_summary(const struct gossip *gossip)
+{
+    struct packet_summary summary = gossip->summary;
+    summary.members = members_fingerprint(&gossip->members);
+    return summary;
+}
+
+static uint8_t vouch_of(const struct gossip *gossip, const struct node_id *about)
+{
+    const struct members_node *node = members_find(&gossip->members, about);
+    uint64_t age_ms = node ? gossip_vouch_ms(gossip, node) : GOSSIP_NOT_VOUCHED;
+    if (age_ms == GOSSIP_NOT_VOUCHED || age_ms / COURIER_VOUCH_UNIT_MS >= COURIER_NOT_VOUCHED)
+        return COURIER_NOT_VOUCHED;
+    return (uint8_t)(age_ms / COURIER_VOUCH_UNIT_MS);
+}
+
+// Returns the size limit for a packet. Acks and repeated pings are kept small, because some paths silently
+// drop large packets and failure detection must still work there.
+static size_t choose_size_max(const struct draft *draft)
+{
+    const struct members_node *node = members_find(&draft->gossip->members, &draft->stop.node);
+    bool is_small = draft->stop.is_small || draft->packet.type == PACKET_ACK || (node && node->small_mtu_ms);
+    return is_small && !draft->stop.over_stream ? PACKET_SMALL_SIZE_MAX : PACKET_SIZE_MAX;
+}
+
+static size_t draft_space(struct draft *draft)
+{
+    if (!draft->size_max)
+        draft->size_max = choose_size_max(draft);
+    return draft->size_max - PACKET_HEADER_SIZE_MAX - draft->items.size;
+}
+
+// Returns true if this ping should be padded to full size to test the path MTU.
+static bool needs_mtu_probe(const struct draft *draft, const struct members_node *node)
+{
+    bool is_due =
+        node && (node->is_mtu_test || (node->small_mtu_ms && draft->gossip->now_ms >= node->small_mtu_ms));
+    return is_due && !draft->stop.is_small && !draft->stop.over_stream;
+}
+
+static void draft_pad(struct draft *draft)
+{
+    static const uint8_t zeros[PACKET_SIZE_MAX];
+    size_t space = draft_space(draft);
+    if (space > PACKET_ITEM_OVERHEAD_SIZE)
+        packet_add_item(&draft->items, PACKET_PADDING, bytes_of(zeros, space - PACKET_ITEM_OVERHEAD_SIZE));
+}
+
+// Appends an item, or silently omits it if it does not fit.
+static void draft_add(struct draft *draft, uint8_t class, struct bytes data)
+{
+    if (PACKET_ITEM_OVERHEAD_SIZE + data.size <= draft_space(draft))
+        packet_add_item(&draft->items, class, data);
+}
+
+static void draft_add_load(struct draft *draft)
+{
+    if (draft->gossip->load)
+        draft_add(draft, PACKET_PADDING, bytes_of(&draft->gossip->load, 1));
+}
+
+static void draft_add_alive(struct draft *draft, const struct node_id *about, struct bytes envelope)
+{
+    CLEANUP(buffer_deinit) struct buffer item = {0};
+    buffer_add_u8(&item, vouch_of(draft->gossip, about));
+    buffer_add(&item, envelope.data, envelope.size);
+    draft_add(draft, RUMOR_ALIVE, buffer_view(&item));
+}
+
+static void draft_put(void *context, const struct rumor *rumor)
+{
+    struct node_id about;
+    memcpy(about.b, rumor->key.b, sizeof about.b);
+    if (rumor->class == RUMOR_ALIVE)
+        draft_add_alive(context, &about, buffer_view(&rumor->data));
+    else
+        draft_add(context, rumor->class, buffer_view(&rumor->data));
+}
+
+static size_t draft_add_rumors(struct draft *draft, bool is_continued)
+{
+    struct gossip *gossip = draft->gossip;
+    struct rumor_plan plan = {
+        .to = draft->stop.node,
+        .space_bytes = draft_space(draft),
+        .is_continued = is_continued,
+        .sends_needed = rumor_sends_needed(members_live_count(&gossip->members)),
+    };
+    return rumor_pick(&gossip->rumors, &plan, draft_put, draft);
+}
+
+static void draft_send(struct draft *draft)
+{
+    CLEANUP(buffer_deinit) struct buffer wire = {0};
+    draft->packet.items = buffer_view(&draft->items);
+    packet_encode(&draft->packet, &wire);
+    if (draft->packet.type == PACKET_PING && !draft->stop.over_stream && wire.size > PACKET_SMALL_SIZE_MAX)
+        probe_mark_large(&draft->gossip->probe, draft->packet.sequence);
+    outputs_add(&draft->gossip->outbox, &(struct gossip_output){.kind = GOSSIP_SEND,
+                                                                .node = draft->stop.node,
+                                                                .address = draft->stop.address,
+                                                                .over_stream = draft->stop.over_stream,
+                                                                .is_elsewhere = draft->stop.is_elsewhere,
+                                                                .data = buffer_view(&wire)});
+    buffer_deinit(&draft->items);
+}
+
+// Returns true if rumors may be sent to the member: it has acknowledged a ping at its address, or a trusted
+// member vouches for it. An unverified address only gets pings.
+static bool accepts_rumors(const struct members *members, const struct members_node *node)
+{
+    return members_is_live(node) && !members_is_self(members, node) &&
+           (node->reached.ip_size || (node->heard && !node->answered));
+}
+
+// Piggybacks rumors, plus any suspicion of the receiver so that it can refute it. A peer authenticated over a
+// stream needs no verified address.
+static void draft_piggyback(struct draft *draft, const struct members_node *node)
+{
+    if (node->accusation_count)
+        draft_add(draft, RUMOR_SUSPICION, buffer_view(&node->accusations[0].envelope));
+    if (accepts_rumors(&draft->gossip->members, node) || (draft->stop.over_stream && members_is_live(node)))
+        draft_add_rumors(draft, false);
+}
+
+void courier_ping(struct gossip *gossip, const struct courier_target *target, uint32_t sequence)
+{
+    const struct members_node *node = members_find(&gossip->members, &target->node);
+    const struct members_node *self = members_find(&gossip->members, &gossip->members.self);
+    struct packet_summary summary = courier_summary(gossip);
+    struct draft draft = {.gossip = gossip,
+                          .stop = *target,
+                          .packet = {.type = PACKET_PING, .sequence = sequence, .summary = summary}};
+    draft.packet.is_full = !node || !node->answered || node->is_behind;
+    draft.packet.digest = packet_summary_digest(&summary);
+    bool is_mtu_probe = needs_mtu_probe(&draft, node);
+    if (is_mtu_probe)
+        draft.size_max = PACKET_SIZE_MAX;
+    draft_add_load(&draft);
+    if (draft.packet.is_full && self->record.size) // the peer may not know this node or its address
+        draft_add_alive(&draft, &self->id, buffer_view(&self->record));
+    if (node)
+        draft_piggyback(&draft, node);
+    if (is_mtu_probe)
+        draft_pad(&draft);
+    draft_send(&draft);
+}
+
+static bool is_equal_summary(const struct packet *ping, const struct packet_summary *ours)
+{
+    struct packet_fingerprint digest = packet_summary_digest(ours);
+    struct packet_fingerprint theirs = ping->is_full ? packet_summary_digest(&ping->summary) : ping->digest;
+    return packet_fingerprint_equal(&digest, &theirs);
+}
+
+static bool is_unlisted_source(const struct members_node *node, const struct courier_target *target)
+{
+    return !target->over_stream && !address_is_among(&target->address, node->addresses, node->address_count);
+}
+
+void courier_ack(struct gossip *gossip, const struct courier_target *target, const struct packet *ping)
+{
+    const struct members_node *node = members_find(&gossip->members, &target->node);
+    struct packet_summary summary = courier_summary(gossip);
+    struct draft draft = {.gossip = gossip,
+                          .stop = *target,
+                          .packet = {.type = PACKET_ACK, .sequence = ping->sequence, .summary = summary}};
+    draft.packet.is_full = !is_equal_summary(ping, &summary);
+    draft.packet.wall_ms = (uint64_t)MAX_OF(gossip->wall_ms, 0) & UINT64_C(0x7fffffffffff);
+    draft.packet.is_doubted = !members_find(&gossip->members, &gossip->members.self)->clock_trusted;
+    draft_add_load(&draft);
+    // The sender may be a clone, which rumors do not reach. Sending it the node's newest claim lets it detect
+    // that.
+    bool sends_claim = node && node->record.size && draft.packet.is_full;
+    if (sends_claim && target->over_stream)
+        draft_add_alive(&draft, &node->id, buffer_view(&node->record));
+    if (node)
+        draft_piggyback(&draft, node);
+    draft_send(&draft);
+    if (sends_claim && is_unlisted_source(node, target))
+        courier_correct(gossip, &target->node, node);
+}
+
+void courier_send(struct gossip *gossip, const struct courier_target *target, const struct packet *packet,
+                  struct bytes suspicion)
+{
+    struct draft draft = {.gossip = gossip, .stop = *target, .packet = *packet};
+    if (suspicion.size)
+        draft_add(&draft, RUMOR_SUSPICION, suspicion);
+    draft_send(&draft);
+}
+
+static void send_item(struct gossip *gossip, const struct courier_target *target, uint8_t class,
+                      struct bytes envelope)
+{
+    struct draft draft = {.gossip = gossip, .stop = *target, .packet = {.type = PACKET_NEWS}};
+    if (class == RUMOR_ALIVE) {
+        struct envelope parsed;
+        if (envelope_parse(envelope, &parsed) != 0)
+            return;
+        draft_add_alive(&draft, &parsed.signer, envelope);
+    } else {
+        draft_add(&draft, class, envelope);
+    }
+    draft_send(&draft);
+}
+
+void courier_send_item(struct gossip *gossip, struct members_node *node, uint8_t class, struct bytes envelope)
+{
+    struct courier_target target = {.node = node->id};
+    if (members_address(node, &target.address))
+        send_item(gossip, &target, class, envelope);
+}
+
+// A peer with an outdated claim about itself may be a clone, so the correction goes to the packet's source
+// address.
+void courier_correct(struct gossip *gossip, const struct node_id *to, const struct members_node *about)
+{
+    struct members_node *node = members_find(&gossip->members, to);
+    if (!node || members_is_self(&gossip->members, node) || !about->record.size ||
+        (node->corrected_ms && gossip->now_ms < node->corrected_ms + CORRECTION_MS))
+        return;
+    struct courier_target target = {.node = node->id, .address = node->source};
+    bool is_there = node == about && node->source.ip_size;
+    node->corrected_ms = gossip->now_ms;
+    if (is_there || members_address(node, &target.address))
+        send_item(gossip, &target, about->state == MEMBERS_LEFT ? RUMOR_LEAVE : RUMOR_ALIVE,
+                  buffer_view(&about->record));
+}
+
+void courier_warn(struct gossip *gossip, const struct members_node *node, const struct address *before)
+{
+    const struct courier_target target = {.node = node->id, .address = *before, .is_elsewhere = true};
+    if (random_below(&gossip->random, members_live_count(&gossip->members)) < WARNER_COUNT)
+        send_item(gossip, &target, RUMOR_ALIVE, buffer_view(&node->record));
+}
+
+void courier_accuse(struct gossip *gossip, const struct node_id *to, const struct members_node *about)
+{
+    struct members_node *node = members_find(&gossip->members, to);
+    for (size_t i = 0; node && i < about->accusation_count; i++)
+        courier_send_item(gossip, node, RUMOR_SUSPICION, buffer_view(&about->accusations[i].envelope));
+}
+
+_Static_assert((int)INTRODUCER_COUNT <= (int)GOSSIP_FAN_OUT, "one round must reach all introducers");
+
+static size_t choose_introducers(const struct gossip *gossip, struct members_node *chosen[GOSSIP_FAN_OUT])
+{
+    size_t count = 0;
+    for (size_t i = 0; i < INTRODUCER_COUNT; i++) {
+        struct members_node *node = introducer_at(gossip, i);
+        if (accepts_rumors(&gossip->members, node) && (!count || chosen[0] != node))
+            chosen[count++] = node;
+    }
+    return count;
+}
+
+// Picks up to GOSSIP_FAN_OUT random members that may receive rumors, and returns how many.
+static size_t choose_members(struct gossip *gossip, struct members_node *chosen[GOSSIP_FAN_OUT])
+{
+    size_t seen = 0;
+    for (size_t i = 0; i < gossip->members.count; i++) {
+        struct members_node *node = gossip->members.nodes[i];
+        if (!accepts_rumors(&gossip->members, node))
+            continue;
+        uint64_t place = random_place(&gossip->random, seen++, GOSSIP_FAN_OUT);
+        if (place < GOSSIP_FAN_OUT)
+            chosen[place] = node;
+    }
+    return MIN_OF(seen, (size_t)GOSSIP_FAN_OUT);
+}
+
+// Sends rumors to one member. Returns true if the packet limit was reached, so more may be waiting.
+static bool send_rumors(struct gossip *gossip, const struct members_node *node)
+{
+    for (size_t i = 0; i < COURIER_PACKET_COUNT_MAX; i++) {
+        struct draft draft = {.gossip = gossip, .stop = {.node = node->id}, .packet = {.type = PACKET_NEWS}};
+        bool is_known = members_address(node, &draft.stop.address);
+        if (!is_known || !draft_add_rumors(&draft, i > 0)) {
+            buffer_deinit(&draft.items);
+            return false;
+        }
+        draft_send(&draft);
+    }
+    return true;
+}
+
+bool courier_round(struct gossip *gossip)
+{
+    struct members_node *chosen[GOSSIP_FAN_OUT];
+    bool has_more = false;
+    size_t count =
+        introducer_left_ms(gossip) ? choose_introducers(gossip, chosen) : choose_members(gossip, chosen);
+    for (size_t i = 0; i < count; i++)
+        has_more = send_rumors(gossip, chosen[i]) || has_more;
+    return has_more;
+}
+
+void courier_flood(struct gossip *gossip)
+{
+    struct members_node *chosen[GOSSIP_FAN_OUT];
+    if (gossip->unsent_count >= COURIER_FLOOD_NEWS)
+        gossip->flood_rounds = COURIER_FLOOD_ROUNDS;
+    gossip->unsent_count = 0;
+    size_t count = gossip->flood_rounds ? choose_members(gossip, chosen) : 0;
+    for (size_t i = 0; i < count; i++)
+        outputs_add(
+            &gossip->outbox,
+            &(struct gossip_output){.kind = GOSSIP_DIFFERS, .node = chosen[i]->id, .what = GOSSIP_TABLE});
+    gossip->flood_rounds -= gossip->flood_rounds > 0;
+}

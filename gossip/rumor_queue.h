@@ -1,0 +1,102 @@
+// rumor_queue.h - the broadcast queue: rumors waiting to be gossiped, with send counts and priorities.
+//
+// A rumor is opaque bytes with a class and a key, and replaces any older rumor with the same class and key.
+// It is dropped after O(log N) sends, which reaches all nodes with high probability (Demers et al. 1987, Karp
+// et al. 2000). Anti-entropy repairs what is missed.
+// Packets are filled with suspicions and leaves first, then alive claims, then application rumors; within
+// each group the least-sent and then the newest go first. While application rumors are waiting, half of the
+// packet is reserved for them, so that membership churn cannot starve job updates (memberlist issue 299).
+#ifndef GOSSIP_RUMOR_QUEUE_H
+#define GOSSIP_RUMOR_QUEUE_H
+
+#include "proto/peer/gossip_packet.h"
+
+// Classes below RUMOR_NEWS belong to membership. Application classes start at RUMOR_NEWS.
+enum rumor_class { RUMOR_ALIVE = 1, RUMOR_LEAVE, RUMOR_SUSPICION, RUMOR_NEWS = 16 };
+
+enum {
+    RUMOR_TOO_LARGE = 1, // the data exceeds RUMOR_SIZE_MAX; announce the record by id instead
+    RUMOR_KNOWN,         // an identical rumor is already queued
+};
+
+enum {
+    RUMOR_SIZE_MAX = PACKET_ITEM_SIZE_MAX - 1, // leaves space for the byte that prefixes an alive claim
+    RUMOR_FLOOD_COUNT = 256, // with more application rumors queued, use anti-entropy (courier_flood)
+    RUMOR_COUNT_MAX = 8192,  // when the queue is full, the most-sent rumor is evicted
+    RUMOR_SENDS_MAX = 32,
+    RUMOR_AGE_MS_MAX = 10000, // older rumors are dropped whatever their send count
+};
+
+struct rumor {
+    uint8_t class;
+    bool urgent, is_vital;
+    struct hash key;
+    struct node_id source; // peer that sent us the rumor, or zero if it originated here
+    struct buffer data;    // owned
+    uint64_t added_ms;
+    unsigned sends;
+    uint64_t serial;             // sequence number in order of insertion
+    uint64_t pick;               // value of rumors.picks when the rumor was last selected
+    struct rumor *newer, *older; // links in its rumor_list
+};
+
+enum rumor_group { RUMOR_GROUP_URGENT, RUMOR_GROUP_ALIVE, RUMOR_GROUP_NEWS, RUMOR_GROUP_COUNT };
+
+struct rumor_list { // the rumors of one group that have the same send count
+    struct rumor *newest, *oldest;
+    struct rumor *last; // most recently linked rumor, used as an insertion hint; may be NULL
+};
+
+struct rumors {
+    struct rumor **index; // owned; sorted by class, then key
+    size_t count;
+    size_t capacity;
+    size_t group_count[RUMOR_GROUP_COUNT];
+    struct rumor_list lists[RUMOR_GROUP_COUNT][RUMOR_SENDS_MAX + 1];
+    size_t unsent_urgent_count; // urgent rumors that have not been sent yet
+    uint64_t serial;
+    uint64_t urgent_serial; // incremented for each urgent rumor added
+    uint64_t picks;         // incremented for each recipient that rumors are selected for
+};
+
+struct rumor_input {
+    uint8_t class;
+    struct hash key;
+    struct bytes data;   // copied; at most RUMOR_SIZE_MAX
+    struct node_id from; // peer that sent us the rumor, or zero if it originated here
+    bool urgent;         // push immediately instead of waiting for the next round
+    bool is_vital;       // send even during a bulk sync, because anti-entropy does not cover it
+};
+
+void rumor_deinit(struct rumors *rumors);
+// Queues a rumor, replacing an older one and resetting its send count. Returns 0, RUMOR_TOO_LARGE or
+// RUMOR_KNOWN.
+int rumor_add(struct rumors *rumors, const struct rumor_input *input, uint64_t now_ms);
+void rumor_remove(struct rumors *rumors, uint8_t class, const struct hash *key);
+// Removes all suspicions of `target`, after a newer claim has made them obsolete.
+void rumor_remove_suspicions(struct rumors *rumors, const struct node_id *target);
+// Counts the receipt of a queued rumor as one send, since it shows that the rumor is already spreading.
+void rumor_heard(struct rumors *rumors, uint8_t class, const struct hash *key);
+void rumor_forget_news(struct rumors *rumors); // drops all application rumors except vital ones
+void rumor_expire(struct rumors *rumors, uint64_t now_ms);
+struct rumor *rumor_find(const struct rumors *rumors, uint8_t class, const struct hash *key);
+// Builds the key of a membership rumor: the member's id, followed by the accuser's id for a suspicion.
+struct hash rumor_key(const struct node_id *about, const struct node_id *by);
+
+// Returns the retransmit limit: 4 * ceil(log10(live_count + 1)), at least 8 (a member is missed with
+// probability e^-sends), but at most three per other member.
+unsigned rumor_sends_needed(size_t live_count);
+
+struct rumor_plan {
+    struct node_id to;  // the recipient; its own claims and rumors that it sent us are skipped
+    size_t space_bytes; // space available for items, including their overhead
+    unsigned sends_needed;
+    bool is_continued; // this is a further packet to the same recipient, so skip rumors already selected
+};
+
+// rumor_pick() selects rumors for one packet, counts them as sent and calls `put` for each. It returns how
+// many it selected.
+typedef void rumor_put(void *context, const struct rumor *rumor);
+size_t rumor_pick(struct rumors *rumors, const struct rumor_plan *plan, rumor_put *put, void *context);
+
+#endif

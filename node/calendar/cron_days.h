@@ -1,0 +1,48 @@
+// cron_days.h - evaluates the day-of-month and day-of-week fields of a cron expression, including L, W and #.
+//
+// A month is described by its length and its first weekday. There are only 28 combinations, so trying them
+// all shows whether an expression can ever match.
+//
+//   15    the 15th; a day never matches in a month that is too short for it
+//   L     the last day; L-3 is three days before it
+//   15W   the workday (Monday to Friday) nearest to the 15th: Saturday moves to Friday and Sunday to Monday,
+//         or the other way if that would leave the month. LW and L-3W count from the last day.
+//   5     (day of week) every Friday; 5L is the last one and 5#3 the third, if the month has one
+//
+// The two fields combine as in Vixie cron. If both are restricted, a day that matches either is due. If one
+// contains * or ?, or the weekdays start with + (`13 * +FRI`), a day must match both. L, W, # and H count as
+// restrictions.
+// Source: crontab(5) of Vixie cron 3.0; L, W and # from Quartz, extended to lists; + from the Open Cron
+// Pattern Specification.
+#ifndef NODE_CALENDAR_CRON_DAYS_H
+#define NODE_CALENDAR_CRON_DAYS_H
+
+#include "proto/base/base.h"
+
+enum {
+    CRON_DAYS_NTH_MAX = 5, // a weekday occurs at most five times in a month
+};
+
+struct cron_days {
+    uint32_t days;              // bits 1-31
+    uint32_t from_end;          // bit n: n days before the last
+    uint32_t workdays;          // bits 1-31: the workday nearest to that day
+    uint32_t workdays_from_end; // bit n: the workday nearest to n days before the last
+    uint16_t months;            // bits 1-12
+    uint8_t weekdays;           // bits 0 (Sunday) to 6
+    uint8_t last_weekdays;
+    uint8_t nth_weekdays[CRON_DAYS_NTH_MAX]; // element n: weekdays written with #(n + 1)
+    bool days_free;                          // the field contains * or ?
+    bool weekdays_free;
+    bool needs_both; // the day-of-week field starts with +
+};
+
+// Returns the matching days, as bits 1-31, of a month with this length and first weekday. Ignores the month
+// field.
+uint32_t cron_days_of_month(const struct cron_days *days, int32_t length, int32_t first_weekday);
+// Returns true if some month of some year has a matching day.
+bool cron_days_can_match(const struct cron_days *days);
+// Returns true if the two day fields are combined with OR (Vixie's rule).
+bool cron_days_is_either(const struct cron_days *days);
+
+#endif

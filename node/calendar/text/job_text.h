@@ -1,0 +1,28 @@
+// job_text.h - short descriptions of when and where a job runs, for table cells.
+#ifndef NODE_CALENDAR_TEXT_JOB_TEXT_H
+#define NODE_CALENDAR_TEXT_JOB_TEXT_H
+
+#include "node/calendar/zone.h"
+#include "proto/record/definition.h"
+
+struct job_text_reader {
+    const struct zone *zone; // zone in which instants are shown
+    const char *zone_name;
+    int64_t now_ms;
+    bool is_far; // the viewer's zone is unknown, so the zone name is always shown
+};
+
+// Appends a NUL-terminated summary of the triggers, such as "02:30 daily (Berlin)", "0 3 1 * *", "every 5m",
+// "at Sun 02:30" or "after backup-nas ok; event usb/*".
+void job_text_when(const struct definition *definition, const struct job_text_reader *reader,
+                   struct buffer *out);
+// Appends a NUL-terminated summary of the placement, such as "nas", "role=gateway, all" or "any".
+void job_text_where(const struct definition *definition, struct buffer *out);
+
+struct job_text_word {
+    char text[24];
+};
+// Returns the value of the job-file key `spread`: "one", "all", "3" or "shards 8".
+struct job_text_word job_text_spread(const struct definition *definition);
+
+#endif

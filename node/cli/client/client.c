@@ -1,0 +1,334 @@
+#include "node/cli/client/client.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <poll.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <sys/un.h>
+#include <unistd.h>
+
+#include "node/cli/setup/service_manager.h"
+#include "node/cli/client/location.h"
+#include "node/cli/output/print.h"
+#include "node/os/clock.h"
+
+enum {
+    RECONNECT_COUNT_MAX = 50,
+};
+
+static bool has_no_node(const char *directory)
+{
+    int dir_fd = open(directory, O_PATH | O_DIRECTORY | O_CLOEXEC);
+    bool has_none = dir_fd < 0 || (faccessat(dir_fd, "runner/pin", F_OK, 0) != 0 && errno == ENOENT);
+    if (dir_fd >= 0)
+        close(dir_fd);
+    return has_none;
+}
+
+static int fail_connect(const char *directory, int error)
+{
+    if (error == EACCES || error == EPERM)
+        return print_status(COMMAND_NO_AGENT,
+                            "%s belongs to another user; run this as that user or as root, or start the "
+                            "agent with `--group NAME` for a group that you are in",
+                            directory);
+    if (has_no_node(directory))
+        return print_status(
+            COMMAND_NO_AGENT,
+            "no node is set up in %s: create a fleet with `katydid init`, join one with `katydid join` and a "
+            "token from `katydid invite`, or choose another directory with --dir",
+            directory);
+    const struct manager *manager = manager_find_running();
+    if (manager && manager_serves(manager, directory))
+        return print_status(COMMAND_NO_AGENT,
+                            "no agent is running in %s; see `%s` for the reason, or start it with `%s`",
+                            directory, manager->log, manager->start);
+    return print_status(COMMAND_NO_AGENT, "no agent is running in %s; start it with `katydid agent --dir %s`",
+                        directory, directory);
+}
+
+// Connects through /proc/self/fd, because a Unix socket path is limited to 108 bytes and DIR may be longer.
+int client_connect(const char *directory, const char *name, int type, int *ret_socket)
+{
+    struct sockaddr_un address = {.sun_family = AF_UNIX};
+    int dir_fd = open(directory, O_PATH | O_DIRECTORY | O_CLOEXEC);
+    if (dir_fd < 0)
+        return -errno;
+    snprintf(address.sun_path, sizeof address.sun_path, "/proc/self/fd/%d/%s", dir_fd, name);
+    int fd = socket(AF_UNIX, type | SOCK_CLOEXEC, 0);
+    int error = fd < 0 || connect(fd, (const struct sockaddr *)&address, sizeof address) ? -errno : 0;
+    close(dir_fd);
+    if (error && fd >= 0)
+        close(fd);
+    if (!error)
+        *ret_socket = fd;
+    return error;
+}
+
+static int connect_control(const char *directory, int *ret_socket)
+{
+    return client_connect(directory, "control", SOCK_STREAM, ret_socket);
+}
+
+int client_open(const struct command_line *line, struct client *ret_client)
+{
+    *ret_client = (struct client){.socket = -1, .directory = place_agent(line)};
+    int error = connect_control(ret_client->directory, &ret_client->socket);
+    return error ? fail_connect(ret_client->directory, -error) : COMMAND_DONE;
+}
+
+bool client_open_quietly(const char *directory, struct client *ret_client)
+{
+    *ret_client = (struct client){.socket = -1, .directory = base_copy_text(directory)};
+    return connect_control(directory, &ret_client->socket) == 0;
+}
+
+void client_close(struct client *client)
+{
+    if (client->directory && client->socket >= 0)
+        close(client->socket);
+    free(client->directory);
+    buffer_deinit(&client->input);
+    buffer_deinit(&client->request);
+    arena_deinit(&client->arena);
+    arena_deinit(&client->kept);
+    arena_deinit(&client->end_arena);
+    *client = (struct client){.socket = -1};
+}
+
+// Writes the request to the socket. A write error is ignored here and surfaces when the reply is read.
+static void write_request(const struct client *client)
+{
+    struct bytes rest = buffer_view(&client->request);
+    while (rest.size) {
+        ssize_t size = send(client->socket, rest.data, rest.size, MSG_NOSIGNAL);
+        if (size < 0 && errno == EINTR)
+            continue;
+        if (size <= 0)
+            return;
+        rest = bytes_of(rest.data + size, rest.size - (size_t)size);
+    }
+}
+
+void client_send(struct client *client, const struct control_request *request)
+{
+    CLEANUP(buffer_deinit) struct buffer message = {0};
+    control_request_encode(request, &message);
+    buffer_clear(&client->request);
+    buffer_add_u32(&client->request, (uint32_t)message.size);
+    buffer_add(&client->request, message.data, message.size);
+    buffer_clear(&client->input);
+    client->decoded_size = 0;
+    client->reply_count = 0;
+    client->reconnect_count = 0;
+    client->is_ended = client->is_truncated = false;
+    client->end = (struct control_reply){.text = ""};
+    write_request(client);
+}
+
+// Ends the request with COMMAND_FAILED and the error message `text`. Always returns false.
+static bool fail_request(struct client *client, const char *text)
+{
+    client->is_ended = true;
+    client->end = (struct control_reply){
+        .kind = CONTROL_REPLY_END, .last = true, .exit_status = COMMAND_FAILED, .text = text};
+    return false;
+}
+
+// Waits until the socket is readable. On a timeout or an error, fails the request and returns false.
+static bool wait_for_bytes(struct client *client)
+{
+    uint64_t start_ms = clock_now_ms();
+    bool is_notified = false;
+    if (client->wait)
+        return client->wait(client->wait_context, client->socket) ||
+               fail_request(client, "the request was cancelled");
+    for (;;) {
+        struct pollfd poll_fd = {.fd = client->socket, .events = POLLIN};
+        uint64_t waited_ms = clock_now_ms() - start_ms;
+        int ready = poll(&poll_fd, 1, 500);
+        if (ready > 0)
+            return true;
+        if (ready < 0 && errno != EINTR)
+            return fail_request(client, "waiting for the agent failed");
+        if (client->no_timeout)
+            continue;
+        if (waited_ms >= CLIENT_NOTICE_MS && !is_notified && client->awaited)
+            print_notice("waiting for %s ...", client->awaited);
+        else if (waited_ms >= CLIENT_NOTICE_MS && !is_notified)
+            print_notice("waiting for the agent at %s to answer ...", client->directory);
+        is_notified = is_notified || waited_ms >= CLIENT_NOTICE_MS;
+        if (waited_ms >= CLIENT_ANSWER_MS)
+            return fail_request(
+                client, "the agent does not respond; check that it is not suspended, and see its log");
+    }
+}
+
+// Reconnects and resends the request after the agent closed the connection. Requests are idempotent, so this
+// is safe as long as no reply has arrived.
+static bool reconnect(struct client *client)
+{
+    client->is_truncated = client->reply_count > 0;
+    if (client->is_truncated)
+        return fail_request(client, "the agent disconnected in the middle of its response; try again");
+    if (client->reconnect_count++ >= RECONNECT_COUNT_MAX)
+        return fail_request(client, "the agent keeps closing the connection, perhaps because too many "
+                                    "commands are connected; see its log");
+    poll(NULL, 0, 100);
+    close(client->socket);
+    client->socket = -1;
+    if (connect_control(client->directory, &client->socket))
+        return fail_request(client,
+                            "the agent stopped before it answered; start it again and repeat the command");
+    buffer_clear(&client->input);
+    client->decoded_size = 0;
+    write_request(client);
+    return true;
+}
+
+// Reads from the socket until the input buffer holds a complete message, and returns that message.
+static bool fill_message(struct client *client, struct bytes *ret_message)
+{
+    for (;;) {
+        struct reader reader = reader_of(buffer_view(&client->input));
+        (void)reader_bytes(&reader, client->decoded_size);
+        uint32_t size = reader_u32(&reader);
+        if (!reader.failed && size > LIMIT_CONTROL_FRAME_SIZE_MAX)
+            return fail_request(
+                client, "invalid response on the control socket; the agent may be a different version");
+        struct bytes message = reader_bytes(&reader, size);
+        if (!reader.failed) {
+            *ret_message = message;
+            return true;
+        }
+        uint8_t part[64 * 1024];
+        buffer_drop_front(&client->input, client->decoded_size);
+        client->decoded_size = 0;
+        if (!wait_for_bytes(client))
+            return false;
+        ssize_t got = recv(client->socket, part, sizeof part, 0);
+        if (got > 0)
+            buffer_add(&client->input, part, (size_t)got);
+        else if ((got == 0 || errno != EINTR) && !reconnect(client))
+            return false;
+    }
+}
+
+// Reads the next message and decodes it into `client->arena`.
+static bool read_reply(struct client *client, struct control_reply *ret_reply)
+{
+    struct bytes message;
+    if (!fill_message(client, &message))
+        return false;
+    arena_deinit(&client->arena);
+    int outcome = control_reply_decode(message, &client->arena, ret_reply);
+    client->decoded_size += 4 + message.size;
+    client->reply_count++;
+    if (outcome)
+        return fail_request(
+            client,
+            "cannot decode the agent's response; check that the agent and this command are the same version");
+    return true;
+}
+
+static bool next(struct client *client, struct control_reply *ret_reply)
+{
+    struct control_reply reply;
+    if (client->is_ended || !read_reply(client, &reply))
+        return false;
+    if (reply.last) {
+        arena_deinit(&client->end_arena);
+        client->end_arena = client->arena;
+        client->arena = (struct arena){0};
+        client->end = reply;
+        client->is_ended = true;
+    }
+    if (reply.kind == CONTROL_REPLY_END)
+        return false;
+    *ret_reply = reply;
+    return true;
+}
+
+bool client_next(struct client *client, enum control_reply_kind kind, struct control_reply *ret_reply)
+{
+    while (next(client, ret_reply))
+        if (kind == CONTROL_REPLY_END || ret_reply->kind == kind)
+            return true;
+    return false;
+}
+
+void client_keep(struct client *client)
+{
+    arena_deinit(&client->kept);
+    client->kept = client->arena;
+    client->arena = (struct arena){0};
+}
+
+static void notice_unreachable(const struct control_reply *end)
+{
+    char names[512] = "";
+    for (size_t i = 0; i < end->unreachable_count; i++) {
+        size_t used = strlen(names);
+        snprintf(names + used, sizeof names - used, "%s%s", i ? ", " : "", end->unreachable[i]);
+    }
+    print_notice("%s could not be reached; the result may be incomplete", names);
+}
+
+int client_end(struct client *client)
+{
+    int status = (int)client->end.exit_status;
+    if (status != COMMAND_DONE && client->end.text[0])
+        print_status((enum command_status)status, "%s", client->end.text);
+    else if (client->end.text[0])
+        print_notice("%s", client->end.text);
+    else if (status != COMMAND_DONE && client->end.unreachable_count)
+        notice_unreachable(&client->end);
+    return status;
+}
+
+static void skip_replies(struct client *client)
+{
+    struct control_reply reply;
+    while (next(client, &reply))
+        ;
+}
+
+int client_execute(struct client *client, const struct control_request *request)
+{
+    client_send(client, request);
+    skip_replies(client);
+    return (int)client->end.exit_status;
+}
+
+bool client_find(struct client *client, const struct control_request *request, enum control_reply_kind kind,
+                 struct control_reply *ret_reply)
+{
+    client_send(client, request);
+    bool is_found = client_next(client, kind, ret_reply);
+    if (is_found)
+        client_keep(client);
+    skip_replies(client);
+    return is_found;
+}
+
+int client_ask(struct client *client, const struct control_request *request, enum control_reply_kind kind,
+               struct control_reply *ret_reply)
+{
+    bool is_found = client_find(client, request, kind, ret_reply);
+    int status = client_end(client);
+    if (is_found)
+        return COMMAND_DONE;
+    if (status != COMMAND_DONE)
+        return status;
+    return print_failure("the agent did not send the requested data; check that the agent and this command "
+                         "are the same version");
+}
+
+int client_ask_self(struct client *client, struct control_reply *ret_reply)
+{
+    const struct control_request request = {.kind = CONTROL_STATUS, .local = true};
+    return client_ask(client, &request, CONTROL_REPLY_STATUS, ret_reply);
+}

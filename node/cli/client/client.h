@@ -1,0 +1,71 @@
+// client.h - client for the agent's control socket, DIR/control.
+//
+// The runner process holds the socket, so a request survives a restart of the network process. The client
+// prints a notice to stderr if a reply is slow, and times out after CLIENT_ANSWER_MS.
+#ifndef NODE_CLI_CLIENT_CLIENT_H
+#define NODE_CLI_CLIENT_CLIENT_H
+
+#include "node/cli/command_line.h"
+#include "proto/local/control.h"
+
+enum {
+    CLIENT_NOTICE_MS = 3000,
+    CLIENT_ANSWER_MS = 60000,
+};
+
+// Callback that blocks until the socket is readable. Returns false to abandon the request.
+typedef bool client_wait(void *context, int socket);
+
+struct client {
+    char *directory; // owned; the node's state directory (DIR)
+    int socket;
+    bool no_timeout;     // disables the reply timeout, for commands that follow or wait
+    const char *awaited; // text for the "waiting for ..." notice, or NULL to name the agent
+    client_wait *wait;   // optional replacement for the built-in wait and its notices
+    void *wait_context;
+    struct buffer input;   // owned
+    size_t decoded_size;   // number of bytes of `input` that are already decoded
+    struct arena arena;    // memory of the reply that was returned last
+    struct arena kept;     // memory of the reply saved by client_keep()
+    struct buffer request; // encoded request; resent if the agent restarts before it replies
+    size_t reply_count;
+    unsigned reconnect_count; // reconnects since the request was sent
+    bool is_ended;
+    bool is_truncated; // true if the agent disconnected in the middle of its response
+    struct arena end_arena;
+    struct control_reply end; // the final reply; valid once client_next() has returned false
+};
+
+// Connects to the agent. Returns COMMAND_DONE, or prints an error and returns COMMAND_NO_AGENT or
+// COMMAND_FAILED.
+int client_open(const struct command_line *line, struct client *ret_client);
+// Connects to the agent in `directory` without printing errors. Call client_close() even after a failure.
+bool client_open_quietly(const char *directory, struct client *ret_client);
+// Connects to the Unix socket `name` in `directory`. Returns 0 or -errno and prints nothing.
+int client_connect(const char *directory, const char *name, int type, int *ret_socket) WARN_UNUSED;
+void client_close(struct client *client); // safe on a zeroed struct
+
+void client_send(struct client *client, const struct control_request *request);
+// Reads the next reply of the given kind (any kind for CONTROL_REPLY_END). The reply is valid until the next
+// call. Returns false at the end of the response.
+bool client_next(struct client *client, enum control_reply_kind kind, struct control_reply *ret_reply);
+// Keeps the reply that client_next() returned last valid until the next client_send().
+void client_keep(struct client *client);
+// Returns the exit status that the agent sent; call it after client_next() returned false. Prints the agent's
+// message, or the names of unreachable nodes, to stderr.
+int client_end(struct client *client);
+
+// Sends a request and discards the replies. Returns the exit status that the agent sent and prints nothing.
+int client_execute(struct client *client, const struct control_request *request);
+// Sends a request and returns the first reply of the given kind, which is valid until the next client_send().
+// Returns false if there is no such reply. Prints nothing.
+bool client_find(struct client *client, const struct control_request *request, enum control_reply_kind kind,
+                 struct control_reply *ret_reply);
+// Like client_find(), but prints errors to stderr and returns a command_status. Returns COMMAND_DONE if a
+// matching reply arrived, regardless of the agent's exit status.
+int client_ask(struct client *client, const struct control_request *request, enum control_reply_kind kind,
+               struct control_reply *ret_reply);
+// Requests the status of the local agent only; no other node is queried.
+int client_ask_self(struct client *client, struct control_reply *ret_reply);
+
+#endif

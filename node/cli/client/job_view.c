@@ -1,0 +1,153 @@
+#include "node/cli/client/job_view.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "node/cli/output/print.h"
+
+int job_view_name(const char *typed, char ret_job[NAME_JOB_ROOM])
+{
+    char namespace_name[NAME_ROOM], name[NAME_ROOM];
+    if (!name_split_job(typed, namespace_name, name))
+        return print_usage("`%.80s` is not a valid job name: use NAME or NAMESPACE/NAME, each with at most "
+                           "%d letters, digits, `.`, `_` and `-`, starting with a letter or digit",
+                           typed, LIMIT_NAME_SIZE_MAX);
+    name_join_job(namespace_name, name, ret_job);
+    return COMMAND_DONE;
+}
+
+// Builds a view from one job reply and verifies its definition. Returns COMMAND_DONE or COMMAND_FAILED.
+static int verify_reply(const struct trust *trust, const struct control_reply *reply,
+                        struct job_view *ret_view)
+{
+    *ret_view = (struct job_view){.reply = *reply};
+    const struct control_job *row = &ret_view->reply.is.job;
+    snprintf(ret_view->job, sizeof ret_view->job, "%s", row->job);
+    if (row->definition.size == 0 && row->life % 2 == 0) {
+        ret_view->dead_life = row->life;
+        return COMMAND_DONE;
+    }
+    RETURN_IF_ERROR(trust_open_definition(trust, row->job, row->definition, &ret_view->signed_));
+    ret_view->row = row;
+    return COMMAND_DONE;
+}
+
+int job_view_open_or_none(struct client *client, const struct trust *trust, const char *job,
+                          struct job_view *ret_view)
+{
+    struct control_reply reply;
+    const struct control_request request = {.kind = CONTROL_JOB, .job = job};
+    *ret_view = (struct job_view){0};
+    bool is_found = client_find(client, &request, CONTROL_REPLY_JOB, &reply);
+    if (is_found && strcmp(reply.is.job.job, job) != 0)
+        return print_failure("the agent returned job %s instead of %s; do not trust it", reply.is.job.job,
+                             job);
+    if (is_found)
+        return verify_reply(trust, &reply, ret_view);
+    if (client->end.exit_status == COMMAND_NOT_FOUND) {
+        snprintf(ret_view->job, sizeof ret_view->job, "%s", job);
+        return COMMAND_DONE;
+    }
+    return client_end(client);
+}
+
+int job_view_open(struct client *client, const struct trust *trust, const char *job,
+                  struct job_view *ret_view)
+{
+    int status = job_view_open_or_none(client, trust, job, ret_view);
+    if (status != COMMAND_DONE || ret_view->row)
+        return status;
+    if (client->end.text[0])
+        return print_status(COMMAND_NOT_FOUND, "%s", client->end.text);
+    return print_status(COMMAND_NOT_FOUND, "there is no job %s; `katydid jobs` lists them",
+                        name_short_job(job));
+}
+
+void job_view_base(const struct trust *trust, const struct job_view *view, struct job_change_base *ret)
+{
+    *ret = (struct job_change_base){.definition = &view->signed_.definition, .id = view->signed_.id.hash};
+    for (size_t i = 0; i < view->row->conflict_count && ret->settle_count < LIMIT_SETTLED_COUNT_MAX; i++) {
+        struct trust_definition other;
+        if (trust_open_definition(trust, view->job, view->row->conflicts[i], &other) == COMMAND_DONE)
+            ret->settles[ret->settle_count++] = other.id.hash;
+        trust_close_definition(&other);
+    }
+}
+
+void job_view_close(struct job_view *view)
+{
+    trust_close_definition(&view->signed_);
+    *view = (struct job_view){0};
+}
+
+struct walk { // state of an iteration over a batch of names, or over all jobs
+    const struct trust *trust;
+    const struct job_view_names *names; // requested names, or NULL for all jobs
+    size_t next, end;
+    job_view_visit *visit;
+    void *context;
+};
+
+// Visits the requested names that precede `job` as nonexistent jobs. If `job` is NULL, visits all remaining
+// names.
+static int skip_to(struct walk *walk, const char *job)
+{
+    for (; walk->next < walk->end; walk->next++) {
+        struct job_view none = {0};
+        const char *name = walk->names->list[walk->next];
+        if (job && strcmp(name, job) == 0)
+            return COMMAND_DONE;
+        snprintf(none.job, sizeof none.job, "%s", name);
+        RETURN_IF_ERROR(walk->visit(walk->context, &none));
+    }
+    if (job)
+        return print_failure("the agent returned job %s, which was not requested; do not trust it", job);
+    return COMMAND_DONE;
+}
+
+static int visit_reply(struct walk *walk, const struct control_reply *reply)
+{
+    struct job_view view = {0};
+    int status = walk->names ? skip_to(walk, reply->is.job.job) : COMMAND_DONE;
+    if (status == COMMAND_DONE)
+        status = verify_reply(walk->trust, reply, &view);
+    if (status == COMMAND_DONE && (view.row || walk->names))
+        status = walk->visit(walk->context, &view);
+    job_view_close(&view);
+    walk->next++;
+    return status;
+}
+
+static int fetch_batch(struct client *client, struct walk *walk)
+{
+    const char *names[CONTROL_NAME_COUNT_MAX];
+    struct control_request request = {.kind = CONTROL_JOBS, .names = names};
+    struct control_reply reply;
+    int status = COMMAND_DONE;
+    for (size_t i = walk->next; i < walk->end; i++)
+        names[request.name_count++] = walk->names->list[i];
+    client_send(client, &request);
+    while (client_next(client, CONTROL_REPLY_JOB, &reply))
+        if (status == COMMAND_DONE)
+            status = visit_reply(walk, &reply);
+    int end = client_end(client);
+    if (status == COMMAND_DONE)
+        status = end;
+    return status == COMMAND_DONE ? skip_to(walk, NULL) : status;
+}
+
+int job_view_each(struct client *client, const struct trust *trust, job_view_visit *visit, void *context)
+{
+    return fetch_batch(client, &(struct walk){.trust = trust, .visit = visit, .context = context});
+}
+
+int job_view_each_of(struct client *client, const struct trust *trust, const struct job_view_names *names,
+                     job_view_visit *visit, void *context)
+{
+    struct walk walk = {.trust = trust, .names = names, .visit = visit, .context = context};
+    while (walk.next < names->count) {
+        walk.end = MIN_OF(names->count, walk.next + CONTROL_NAME_COUNT_MAX);
+        RETURN_IF_ERROR(fetch_batch(client, &walk));
+    }
+    return COMMAND_DONE;
+}

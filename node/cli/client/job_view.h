@@ -1,0 +1,50 @@
+// job_view.h - fetches jobs from the agent and verifies their signed definitions.
+#ifndef NODE_CLI_CLIENT_JOB_VIEW_H
+#define NODE_CLI_CLIENT_JOB_VIEW_H
+
+#include "node/cli/client/trust.h"
+#include "node/cli/jobfile/job_change.h"
+#include "node/cli/jobfile/zone_file.h"
+#include "node/cli/output/json_output.h"
+
+struct job_view {
+    char job[NAME_JOB_ROOM];         // "namespace/name"
+    const struct control_job *row;   // the agent's unverified data, or NULL if there is no such job
+    struct control_reply reply;      // backs `row`; its strings are valid until the next request
+    struct trust_definition signed_; // the verified definition, as signed by an operator
+    uint64_t dead_life;              // incarnation of the deleted job (even), or 0 if the name is unused
+};
+
+// Expands a job name typed by the user to "namespace/name". If it is invalid, prints an error and returns
+// COMMAND_USAGE.
+int job_view_name(const char *typed, char ret_job[NAME_JOB_ROOM]) WARN_UNUSED;
+
+// Fetches and verifies one job. If it does not exist, prints an error and returns COMMAND_NOT_FOUND.
+int job_view_open(struct client *client, const struct trust *trust, const char *job,
+                  struct job_view *ret_view) WARN_UNUSED;
+// Like job_view_open(), but a missing job is not an error and leaves `row` NULL.
+int job_view_open_or_none(struct client *client, const struct trust *trust, const char *job,
+                          struct job_view *ret_view) WARN_UNUSED;
+void job_view_close(struct job_view *view);
+// Callback for each job. Any status other than COMMAND_DONE stops the iteration. The view is valid only
+// during the call.
+typedef int job_view_visit(void *context, const struct job_view *view);
+// Verifies every job in the agent's table and calls `visit` for each. Returns a command_status and prints
+// errors to stderr.
+int job_view_each(struct client *client, const struct trust *trust, job_view_visit *visit,
+                  void *context) WARN_UNUSED;
+
+// Job names ("namespace/name") for job_view_each_of(), which visits them in this order with all the data that
+// an edit needs. A job that does not exist is visited with a NULL `row`.
+struct job_view_names {
+    char (*list)[NAME_JOB_ROOM];
+    size_t count;
+};
+int job_view_each_of(struct client *client, const struct trust *trust, const struct job_view_names *names,
+                     job_view_visit *visit, void *context) WARN_UNUSED;
+
+// Fills in the base version for an edit of this job, with the conflicting versions that the edit resolves.
+// Conflicts that fail verification are left out.
+void job_view_base(const struct trust *trust, const struct job_view *view, struct job_change_base *ret);
+
+#endif

@@ -1,0 +1,87 @@
+#include "node/cli/client/last_run.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "node/core/job/jobs.h"
+#include "node/os/clock.h"
+#include "proto/reason/reason.h"
+
+enum { READ_SIZE_MIN = 64 * 1024 }; // this much of a log is read even after the deadline
+
+bool last_run_failed(const struct control_job *row)
+{
+    return jobs_is_failure(&(struct jobs_last){row->last_due_ms, row->last_status});
+}
+
+static void copy_newest(struct last_run *last, const struct control_run *row)
+{
+    last->run = row->run;
+    last->output_bytes = row->has_run && !row->part_count ? row->output_bytes : 0;
+    snprintf(last->node, sizeof last->node, "%s", row->node);
+    snprintf(last->reason, sizeof last->reason, "%s", reason_text(row->reason).text);
+}
+
+// A due time at which several nodes failed counts as one failure.
+struct last_run last_run_fetch(struct client *client, const char *job, uint64_t until_ms)
+{
+    struct last_run last = {0};
+    struct control_reply reply;
+    size_t row_count = 0;
+    int64_t counted_ms = 0;
+    bool is_over = false;
+    if (clock_now_ms() > until_ms)
+        return last;
+    client_send(client,
+                &(struct control_request){.kind = CONTROL_RUNS, .job = job, .limit = LAST_RUN_ROWS_MAX});
+    while (client_next(client, CONTROL_REPLY_RUN, &reply)) {
+        const struct control_run *row = &reply.is.run;
+        row_count += !row->is_part;
+        is_over |= last.count && !row->is_part && row->status == LEDGER_OK;
+        if (is_over || row->is_part || row->due_ms == counted_ms ||
+            !jobs_is_failure(&(struct jobs_last){row->due_ms, row->status}))
+            continue;
+        if (!last.count)
+            copy_newest(&last, row);
+        last.count += MAX_OF(row->count, (uint64_t)1);
+        counted_ms = row->due_ms;
+    }
+    last.has_more = !is_over && row_count == LAST_RUN_ROWS_MAX;
+    return last;
+}
+
+// Updates `line` with the last non-blank line in `data`. `*size` is the length of the current line so far, or
+// 0 at the start of a line.
+static void track_last_line(struct bytes data, struct print_text *line, size_t *size)
+{
+    for (size_t i = 0; i < data.size; i++) {
+        char c = (char)data.data[i];
+        if (c == '\n' || c == '\r') {
+            *size = 0;
+        } else if (c && *size + 1 < sizeof line->text && (*size || (c != ' ' && c != '\t'))) {
+            line->text[(*size)++] = c;
+            line->text[*size] = '\0';
+        }
+    }
+}
+
+struct print_text last_run_fetch_line(const struct client *beside, const struct run_id *run,
+                                      uint64_t until_ms)
+{
+    const struct print_text id = print_hex(run, sizeof *run);
+    struct print_text line = {""};
+    struct client client = {0};
+    struct control_reply reply;
+    size_t size = 0;
+    if (clock_now_ms() <= until_ms && client_open_quietly(beside->directory, &client)) {
+        client_send(&client, &(struct control_request){.kind = CONTROL_LOGS, .run = id.text});
+        while (client_next(&client, CONTROL_REPLY_LOG, &reply) &&
+               (reply.is.log.offset < READ_SIZE_MIN || clock_now_ms() <= until_ms))
+            if (reply.is.log.stream)
+                track_last_line(reply.is.log.data, &line, &size);
+    }
+    line.text[client.is_ended ? strlen(line.text) : 0] = '\0';
+    client_close(&client);
+    name_trim(line.text);
+    return line;
+}

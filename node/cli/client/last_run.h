@@ -1,0 +1,36 @@
+// last_run.h - fetches details of a job's latest failure: node, reason, number of failures and last line of
+// output.
+//
+// The details only supplement other output, so errors are not printed and unavailable fields stay empty. Each
+// query goes to the whole fleet and can block on unresponsive nodes, so no query starts after the deadline.
+#ifndef NODE_CLI_CLIENT_LAST_RUN_H
+#define NODE_CLI_CLIENT_LAST_RUN_H
+
+#include "node/cli/client/client.h"
+#include "node/cli/output/print.h"
+
+enum {
+    LAST_RUN_TIMEOUT_MS = 1500, // total for all queries of one command
+    LAST_RUN_ROWS_MAX = 20,     // maximum number of history rows to read
+};
+
+struct last_run {
+    struct run_id run;
+    uint64_t output_bytes;
+    char node[NAME_ROOM];
+    char reason[LIMIT_TEXT_SIZE_MAX + 1];
+    uint64_t count; // number of consecutive failed due times, or 0 if unknown
+    bool has_more;  // true if there may be more failures than `count`
+};
+
+// Returns true if the job's last run counts as failed, by the same rule as `status`.
+bool last_run_failed(const struct control_job *row);
+
+// Fetches details of the job's most recent failed due time. `until_ms` is a deadline on clock_now_ms().
+struct last_run last_run_fetch(struct client *client, const char *job, uint64_t until_ms);
+// Returns the run's last non-blank line of output, truncated to fit. Reads the log from its start over a
+// separate connection to the same agent as `beside`. Returns an empty text if the deadline passes first.
+struct print_text last_run_fetch_line(const struct client *beside, const struct run_id *run,
+                                      uint64_t until_ms);
+
+#endif

@@ -1,0 +1,47 @@
+// queues.h - fetches a snapshot of the nodes' run queues from the agent.
+//
+// These functions print no errors. The caller decides whether a missing reply matters.
+#ifndef NODE_CLI_CLIENT_QUEUES_H
+#define NODE_CLI_CLIENT_QUEUES_H
+
+#include "node/cli/client/client.h"
+#include "node/cli/output/json_output.h"
+
+enum { QUEUES_LIMIT_MAX = 1000 }; // maximum number of queue entries per node in a reply
+
+struct queues_node {
+    struct control_queue queue;
+    size_t turn_index, turn_count; // the range of this node's entries in `turns`
+};
+
+struct queues {
+    struct queues_node *nodes; // owned; sorted by name
+    size_t node_count, node_capacity;
+    // Owned; queue entries by node: started runs first, then waiting runs in order
+    struct control_queue_entry *turns;
+    size_t turn_count, turn_capacity;
+    struct arena arena; // memory that `nodes` and `turns` point into
+};
+
+// Sends a CONTROL_QUEUE request and fills in the zeroed `queues`. Returns false if not even a partial result
+// arrived; client->end then holds the reason.
+bool queues_fetch(struct client *client, const struct control_request *request, struct queues *queues);
+void queues_deinit(struct queues *queues);
+
+// Fetches the queue entries of `job` ("" for all jobs) on `nodes` (NULL for all nodes), to supplement the
+// response that `asked` has just received. Uses a separate connection, so that response stays valid. Skips
+// nodes that are offline or did not reply to the earlier query, to avoid a second timeout. Errors are
+// ignored.
+void queues_fetch_extra(const struct client *asked, const char *job, const char *const *nodes,
+                        size_t node_count, struct queues *queues);
+
+const struct queues_node *queues_find_node(const struct queues *queues, const char *name);
+const struct control_queue_entry *queues_find_run(const struct queues *queues, const char *node,
+                                                  const struct run_id *run);
+// Returns how many of the node's runs are not listed in `turns`.
+uint64_t queues_count_more(const struct queues_node *node);
+
+// Builds the output of `queue --json`. `end` is the final reply of the response.
+json_t *queues_document(const struct queues *queues, const struct control_reply *end);
+
+#endif

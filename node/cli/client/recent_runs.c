@@ -1,0 +1,50 @@
+#include "node/cli/client/recent_runs.h"
+
+#include <stdlib.h>
+
+// History is queried by due time, and a run can end long after it was due, so the query starts this much
+// earlier.
+enum { LOOK_BACK_MS = 24 * 3600 * 1000 };
+
+static void add_run(struct recent *recent, const struct control_run *row)
+{
+    struct control_run *run = APPEND(recent->runs, recent->count, recent->capacity);
+    *run = *row;
+    run->job = arena_text(&recent->arena, bytes_of_text(row->job));
+    run->node = arena_text(&recent->arena, bytes_of_text(row->node));
+    run->owner = run->reason = run->trigger_text = run->part_text = "";
+}
+
+bool recent_fetch(struct client *client, int64_t since_ms, uint32_t limit, struct recent *recent)
+{
+    struct control_reply reply;
+    uint32_t count = 0;
+    recent->arena.ceiling = SIZE_MAX;
+    client_send(client, &(struct control_request){.kind = CONTROL_RUNS,
+                                                  .since_ms = MAX_OF(since_ms - LOOK_BACK_MS, 0),
+                                                  .limit = limit});
+    while (client_next(client, CONTROL_REPLY_RUN, &reply)) {
+        const struct control_run *run = &reply.is.run;
+        if (!run->part_count && MAX_OF(run->started_ms, run->ended_ms) >= since_ms)
+            add_run(recent, run);
+        if (!run->is_part && ++count == limit && run->due_ms > since_ms)
+            recent->complete_since_ms = run->due_ms;
+    }
+    return client->end.exit_status == COMMAND_DONE || client->end.exit_status == COMMAND_PARTIAL;
+}
+
+void recent_deinit(struct recent *recent)
+{
+    free(recent->runs);
+    arena_deinit(&recent->arena);
+    *recent = (struct recent){0};
+}
+
+void recent_fill(const struct recent *recent, const struct queues *queues, struct timeline *timeline)
+{
+    for (size_t i = 0; i < recent->count; i++)
+        timeline_add_run(timeline, &recent->runs[i]);
+    for (size_t i = 0; i < queues->turn_count; i++)
+        timeline_add_turn(timeline, &queues->turns[i]);
+    timeline_finish(timeline);
+}

@@ -1,0 +1,27 @@
+// recent_runs.h - fetches the fleet's recent runs for a timeline. Prints no errors.
+#ifndef NODE_CLI_CLIENT_RECENT_RUNS_H
+#define NODE_CLI_CLIENT_RECENT_RUNS_H
+
+#include "node/cli/client/queues.h"
+#include "node/cli/output/timeline.h"
+
+struct recent {
+    struct control_run *runs; // owned; newest first; the only strings kept are job and node
+    size_t count, capacity;
+    struct arena arena;
+    int64_t
+        // Runs that were due before this time may be missing because the row limit was reached. 0 if the list
+        // is complete.
+        complete_since_ms;
+};
+
+// Fills the zeroed `recent` with the runs that ended since `since_ms`. Fan-out runs appear only as their
+// tasks. Returns false if not even a partial result arrived; client->end then holds the reason.
+bool recent_fetch(struct client *client, int64_t since_ms, uint32_t limit, struct recent *recent);
+void recent_deinit(struct recent *recent);
+
+// Adds the finished runs and the queue entries to the timeline and finishes it. The timeline borrows from
+// `recent` and `queues`.
+void recent_fill(const struct recent *recent, const struct queues *queues, struct timeline *timeline);
+
+#endif

@@ -1,0 +1,72 @@
+#include "node/cli/client/run_ref.h"
+
+#include <ctype.h>
+#include <string.h>
+
+#include "node/cli/client/job_view.h"
+#include "node/cli/output/print.h"
+#include "proto/base/text.h"
+
+// Returns true if `typed` is a valid hexadecimal run id prefix, and copies it to `ret_run` in lower case.
+static bool is_run_id(const char *typed, char ret_run[2 * RUN_ID_SIZE + 1])
+{
+    size_t size = strlen(typed);
+    if (size == 0 || size > 2 * RUN_ID_SIZE)
+        return false;
+    for (size_t i = 0; i <= size; i++) {
+        if (typed[i] && !isxdigit((unsigned char)typed[i]))
+            return false;
+        ret_run[i] = (char)tolower((unsigned char)typed[i]);
+    }
+    return true;
+}
+
+int run_ref_resolve(struct client *client, const char *typed, struct run_ref *ret_ref)
+{
+    char namespace_name[NAME_ROOM], name[NAME_ROOM];
+    bool is_job = name_split_job(typed, namespace_name, name);
+    *ret_ref = (struct run_ref){0};
+    bool is_run = is_run_id(typed, ret_ref->run);
+    if (!is_job)
+        return job_view_name(typed, ret_ref->job); // prints the invalid-name error
+    name_join_job(namespace_name, name, ret_ref->job);
+    if (!is_run) {
+        ret_ref->run[0] = '\0';
+        return COMMAND_DONE;
+    }
+    int status = client_execute(client, &(struct control_request){.kind = CONTROL_JOB, .job = ret_ref->job});
+    if (status == COMMAND_DONE)
+        ret_ref->run[0] = '\0';
+    else if (status == COMMAND_NOT_FOUND)
+        ret_ref->job[0] = '\0';
+    else
+        return client_end(client);
+    return COMMAND_DONE;
+}
+
+int run_ref_find(struct client *client, const struct run_ref *ref, struct control_run *ret_row)
+{
+    struct control_request request = {.kind = CONTROL_RUNS, .run = ref->run, .limit = 50};
+    struct control_reply reply;
+    size_t count = 0;
+    client_send(client, &request);
+    while (client_next(client, CONTROL_REPLY_RUN, &reply)) {
+        if (!reply.is.run.has_run ||
+            !text_starts_with(print_hex(&reply.is.run.run, RUN_ID_SIZE).text, ref->run) ||
+            (count && run_id_equal(&reply.is.run.run, &ret_row->run)))
+            continue;
+        count++;
+        *ret_row = reply.is.run;
+        client_keep(client);
+    }
+    int status = client_end(client);
+    if (status != COMMAND_DONE && status != COMMAND_PARTIAL)
+        return status;
+    if (count > 1)
+        return print_failure("%zu runs have an id that begins with %s; give more digits", count, ref->run);
+    if (count == 0)
+        return print_status(COMMAND_NOT_FOUND,
+                            "there is no job and no run %s; `katydid jobs` and `katydid runs` list them",
+                            ref->run);
+    return COMMAND_DONE;
+}

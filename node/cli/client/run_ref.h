@@ -1,0 +1,24 @@
+// run_ref.h - resolves a RUN|JOB argument. A job name takes precedence over a run id prefix.
+#ifndef NODE_CLI_CLIENT_RUN_REF_H
+#define NODE_CLI_CLIENT_RUN_REF_H
+
+#include "node/cli/client/session.h"
+
+enum {
+    RUN_REF_SHOWN_SIZE = 4, // minimum number of hexadecimal digits of a run id to show
+};
+
+struct run_ref {
+    char job[NAME_JOB_ROOM];       // the named job, or the run's job if it was looked up; "" if unknown
+    char run[2 * RUN_ID_SIZE + 1]; // the run id prefix in lower case, or "" if the argument is a job
+};
+
+// Decides whether `typed` is a job name or a run id prefix, asking the agent if it could be both. Returns a
+// command_status and prints errors to stderr.
+int run_ref_resolve(struct client *client, const char *typed, struct run_ref *ret_ref) WARN_UNUSED;
+
+// Finds the run whose id starts with ref->run. Fails if none or several match. The row is valid until the
+// next request.
+int run_ref_find(struct client *client, const struct run_ref *ref, struct control_run *ret_row) WARN_UNUSED;
+
+#endif

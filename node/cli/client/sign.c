@@ -1,0 +1,213 @@
+#include "node/cli/client/sign.h"
+
+#include <sodium.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "crdt/permission.h"
+#include "crdt/scope.h"
+#include "node/cli/keys/keystore.h"
+#include "node/cli/output/json_output.h"
+#include "node/cli/output/print.h"
+#include "node/os/clock.h"
+
+enum {
+    BATCH_SIZE_MAX = // record bytes per request, leaving space for framing
+    LIMIT_CONTROL_FRAME_SIZE_MAX - 8 * CONTROL_RECORD_COUNT_MAX - 1024,
+    BATCH_DURABLE_COUNT = 16, // every Nth request waits for the disk; the agent buffers the others in memory
+};
+
+static int load_key(const struct command_line *line, const struct trust *trust, struct keystore_key *ret_key)
+{
+    struct keystore_text file;
+    const char *chosen = command_line_find(line, "operator");
+    AUTO_FREE char *path =
+        chosen ? base_copy_text(chosen) : keystore_path(trust->keys, KEYSTORE_OPERATOR_FILE);
+    int status;
+    if (!chosen && access(path, F_OK))
+        status = print_failure(
+            "no operator key in %s: request one with `katydid key request NAME`, or pass --operator FILE",
+            trust->keys);
+    else if (command_line_has(line, "dry-run"))
+        status = keystore_read(path, &file, ret_key);
+    else
+        status = keystore_load(path, ret_key);
+    sodium_memzero(&file, sizeof file);
+    return status;
+}
+
+static int check_key(const struct trust *trust, const struct keystore_key *key)
+{
+    if (key->role != KEYSTORE_OPERATOR)
+        return print_failure("that is a root key; jobs are signed with an operator key");
+    if (!hash_equal(&key->fleet.hash, &trust->log.fleet.hash))
+        return print_failure("the key of %s belongs to another fleet than this agent; choose another key "
+                             "with --operator or --keys",
+                             key->name);
+    return COMMAND_DONE;
+}
+
+static int check_operator(struct signer *signer)
+{
+    struct node_id id = node_id_of(&signer->key.key);
+    const struct authority_log_operator *operator_ = authority_log_find_operator(&signer->trust->log, &id);
+    if (!operator_)
+        return print_failure("this node does not know this key as an operator yet; the holder of the root "
+                             "key can authorize it with `katydid key grant`");
+    if (operator_->is_revoked)
+        return print_failure("the key of operator %s was revoked and can no longer sign", operator_->name);
+    signer->operator_ = operator_;
+    signer->authority_number = authority_log_get_head(&signer->trust->log).number;
+    return COMMAND_DONE;
+}
+
+// Checks the agent's clock against ours and advances the signer's hybrid logical clock to the agent's. A
+// stamp far in the future comes from a wrong clock and is ignored (crdt/hlc_stamp.h).
+static int sync_clock(struct client *client, struct signer *signer)
+{
+    struct control_reply reply;
+    int64_t own_ms = clock_wall_ms();
+    RETURN_IF_ERROR(client_ask_self(client, &reply));
+    int64_t ahead_ms = reply.is.status.wall_ms - own_ms;
+    if (llabs(ahead_ms) > LIMIT_STAMP_AHEAD_MS)
+        return print_failure(
+            "the agent's clock is %s %s this command's; nothing was signed: set the clock first",
+            print_duration(llabs(ahead_ms)).text, ahead_ms > 0 ? "ahead of" : "behind");
+    stamp_seen(&signer->stamps, reply.is.status.stamp);
+    return COMMAND_DONE;
+}
+
+int sign_open_with(const struct keystore_key *key, const struct trust *trust, struct signer *ret_signer)
+{
+    int status = check_key(trust, key);
+    *ret_signer = (struct signer){.trust = trust, .key = keystore_signer(key), .is_sealed = key->is_sealed};
+    ret_signer->key.key = key->public_key; // a dry run has no seed to derive the key from
+    return status == COMMAND_DONE ? check_operator(ret_signer) : status;
+}
+
+int sign_open(const struct command_line *line, struct client *client, const struct trust *trust,
+              struct signer *ret_signer)
+{
+    struct keystore_key key = {0};
+    *ret_signer = (struct signer){.trust = trust};
+    int status = load_key(line, trust, &key);
+    if (status == COMMAND_DONE)
+        status = sign_open_with(&key, trust, ret_signer);
+    keystore_wipe(&key);
+    if (status == COMMAND_DONE)
+        status = sync_clock(client, ret_signer);
+    if (status != COMMAND_DONE)
+        sign_close(ret_signer);
+    return status;
+}
+
+void sign_close(struct signer *signer)
+{
+    sodium_memzero(signer, sizeof *signer);
+}
+
+int sign_check(const struct signer *signer, const char *action, const char *namespace_name, const char *user)
+{
+    const struct authority_log_grant *grant = &signer->operator_->grants[signer->operator_->grant_count - 1];
+    const char *name = signer->operator_->name;
+    if (grant->not_after_ms && grant->not_after_ms < clock_wall_ms())
+        return print_failure("the grant of operator %s has expired; the holder of the root key can renew it "
+                             "with `katydid key grant %s --expires TIME`",
+                             name, name);
+    if (permission_term_is_postdated(grant->granted_ms, grant->not_after_ms, clock_wall_ms()))
+        return print_failure(
+            "the grant of operator %s is dated far in the future; if this machine's clock is right, the "
+            "holder of the root key must run `katydid key grant %s --expires TIME`",
+            name, name);
+    if (!scope_has_action(&grant->scope, action))
+        return print_failure("operator %s may not do that: its scope does not include the action `%s`", name,
+                             action);
+    if (namespace_name && !scope_has_namespace(&grant->scope, namespace_name))
+        return print_failure("operator %s has no permission for namespace %s", name, namespace_name);
+    if (user && !scope_has_user(&grant->scope, user))
+        return print_failure("operator %s may not run jobs as user %s", name, user);
+    return COMMAND_DONE;
+}
+
+uint64_t sign_stamp(struct signer *signer)
+{
+    return stamp_next(&signer->stamps, clock_wall_ms());
+}
+
+#define SIGN(name, type, kind)                                                                               \
+    struct record_id name(const struct signer *signer, struct type *record, struct buffer *out)              \
+    {                                                                                                        \
+        struct buffer body = {0};                                                                            \
+        record->authority_number = signer->authority_number;                                                 \
+        type##_encode(record, &body);                                                                        \
+        const struct record_id id = envelope_sign(&signer->key, kind, buffer_view(&body), out);              \
+        proven_add(signer->trust->proven, &id);                                                              \
+        buffer_deinit(&body);                                                                                \
+        return id;                                                                                           \
+    }
+SIGN(sign_definition, definition, ENVELOPE_DEFINITION)
+SIGN(sign_pause, pause, ENVELOPE_PAUSE)
+SIGN(sign_removal, removal, ENVELOPE_DELETE)
+SIGN(sign_order, order, ENVELOPE_ORDER)
+SIGN(sign_event, event_record, ENVELOPE_EVENT)
+
+void sign_all(const struct signer *signer, struct envelope_draft *drafts, size_t count)
+{
+    envelope_sign_all(&signer->key, drafts, count);
+    for (size_t i = 0; i < count; i++)
+        proven_add(signer->trust->proven, &drafts[i].id);
+}
+
+static int put_batch(struct client *client, const struct bytes *records, size_t count, bool follow)
+{
+    struct control_reply reply;
+    int status = COMMAND_DONE;
+    size_t answered = 0;
+    struct control_request request = {
+        .kind = CONTROL_PUT, .records = records, .record_count = count, .follow = follow};
+    client_send(client, &request);
+    while (client_next(client, CONTROL_REPLY_PUT, &reply)) {
+        answered++;
+        if (reply.is.put.outcome == CONTROL_PUT_REFUSED)
+            status = print_failure("refused: %s", reply.is.put.text);
+    }
+    int end = client_end(client);
+    if (status == COMMAND_DONE && end == COMMAND_DONE && answered != count)
+        return print_failure("the agent did not confirm every record; check the result with `katydid jobs`");
+    return status != COMMAND_DONE ? status : end;
+}
+
+// Returns how many of the records fit into one request.
+static size_t batch_length(const struct bytes *records, size_t count)
+{
+    size_t taken = 0, size = 0;
+    while (taken < count && taken < CONTROL_RECORD_COUNT_MAX &&
+           (!taken || size + records[taken].size <= BATCH_SIZE_MAX))
+        size += records[taken++].size;
+    return taken;
+}
+
+int sign_put(struct client *client, const struct bytes *records, size_t count)
+{
+    int status = COMMAND_DONE;
+    for (size_t at = 0, batch = 1; at < count && status == COMMAND_DONE; batch++) {
+        size_t end = at + batch_length(records + at, count - at);
+        status = put_batch(client, records + at, end - at, end < count && batch % BATCH_DURABLE_COUNT);
+        // After a reconnect, start again from the first record, because the restarted agent may have lost
+        // batches that were not yet durable.
+        at = at && client->reconnect_count ? 0 : end;
+    }
+    return status;
+}
+
+void sign_print(const struct bytes *records, size_t count)
+{
+    json_t *list = json_array();
+    for (size_t i = 0; i < count; i++) {
+        size_t size = sodium_base64_ENCODED_LEN(records[i].size, sodium_base64_VARIANT_ORIGINAL);
+        AUTO_FREE char *text = base_alloc(size, 1);
+        sodium_bin2base64(text, size, records[i].data, records[i].size, sodium_base64_VARIANT_ORIGINAL);
+        json_array_append_new(list, json_string(text));
+    }
+    document_print(json_pack("{s:o}", "records", list));
+}

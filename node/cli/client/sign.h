@@ -1,0 +1,58 @@
+// sign.h - signs records with the operator's key and submits them to the agent, which never holds that key.
+//
+// The key is --operator FILE, or else operator.key in the key directory. Each new stamp is later than all
+// stamps that the agent has seen, and not earlier than this machine's clock. Nothing is signed if this clock
+// and the agent's differ by more than a minute, because stamps decide which of two conflicting changes wins.
+#ifndef NODE_CLI_CLIENT_SIGN_H
+#define NODE_CLI_CLIENT_SIGN_H
+
+#include "crdt/hlc_stamp.h"
+#include "node/cli/client/trust.h"
+
+struct keystore_key;
+
+struct signer {
+    const struct trust *trust;  // borrowed
+    struct envelope_signer key; // wiped by sign_close
+    struct stamp_clock stamps;
+    uint64_t authority_number;
+    const struct authority_log_operator *operator_;
+    bool is_sealed;
+};
+
+// Loads the operator key and checks it against the authority log. Returns a command_status and prints errors
+// to stderr. With --dry-run, no passphrase is requested and the signer must not be used to sign.
+int sign_open(const struct command_line *line, struct client *client, const struct trust *trust,
+              struct signer *ret_signer) WARN_UNUSED;
+// Creates a signer from `key` without an agent, so it must not sign records that carry a stamp. Call
+// sign_close() even after a failure.
+int sign_open_with(const struct keystore_key *key, const struct trust *trust,
+                   struct signer *ret_signer) WARN_UNUSED;
+void sign_close(struct signer *signer);
+
+// Checks that the operator's grant allows the action, and prints which permission is missing. A NULL
+// namespace or user is not checked.
+int sign_check(const struct signer *signer, const char *action, const char *namespace_name,
+               const char *user) WARN_UNUSED;
+
+uint64_t sign_stamp(struct signer *signer);
+
+// Each function fills in the authority number, signs the record and appends the envelope to `out`. The caller
+// sets the stamp and the names.
+struct record_id sign_definition(const struct signer *signer, struct definition *definition,
+                                 struct buffer *out);
+struct record_id sign_pause(const struct signer *signer, struct pause *pause, struct buffer *out);
+struct record_id sign_removal(const struct signer *signer, struct removal *removal, struct buffer *out);
+struct record_id sign_order(const struct signer *signer, struct order *order, struct buffer *out);
+struct record_id sign_event(const struct signer *signer, struct event_record *event, struct buffer *out);
+
+// Signs many records at once. Each draft's body must already contain the signer's authority number.
+void sign_all(const struct signer *signer, struct envelope_draft *drafts, size_t count);
+
+// Submits the records to the agent and waits until they are durable. Prints one line to stderr for each
+// rejected record.
+int sign_put(struct client *client, const struct bytes *records, size_t count) WARN_UNUSED;
+// Prints the records to stdout as {"records":[BASE64,...]}, the request body of POST /v1/records.
+void sign_print(const struct bytes *records, size_t count);
+
+#endif

@@ -1,0 +1,192 @@
+// the `agent` command. This process becomes the runner, which starts the network process by executing the
+// same program with CHILD_ARGUMENT as its first argument.
+#include "node/cli/commands/fleet/agent.h"
+
+#include <grp.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "node/cli/options/option.h"
+#include "node/cli/client/location.h"
+#include "node/cli/commands.h"
+#include "node/cli/output/print.h"
+#include "node/core/queue/discipline.h"
+#include "node/os/capacity.h"
+#include "node/io/http/auth.h"
+#include "node/runner/loop/runner.h"
+#include "node/io/store/schema.h"
+
+struct args {
+    const char
+        // Options and values
+        *items[2 * (LIMIT_ADDRESS_COUNT_MAX + RESOURCES_COUNT_MAX + GATE_NAME_COUNT_MAX + 4)];
+    size_t count;
+    char resources[RESOURCES_COUNT_MAX][RESOURCES_NAME_ROOM + RESOURCES_TEXT_ROOM];
+};
+
+static void add_option(struct args *args, const char *option, const char *value)
+{
+    args->items[args->count++] = option;
+    args->items[args->count++] = value;
+}
+
+static int add_listen(const struct command_line *line, struct args *args)
+{
+    const char *text;
+    for (size_t i = 0; (text = command_line_find_nth(line, "listen", i)); i++) {
+        struct address address;
+        if (i == LIMIT_ADDRESS_COUNT_MAX)
+            return print_usage("--listen: at most %d addresses", LIMIT_ADDRESS_COUNT_MAX);
+        if (!address_parse(text, OPTION_PORT_DEFAULT, &address))
+            return print_usage("--listen %s: expected a numeric address and port, like 0.0.0.0:%d or [::]:%d",
+                               text, OPTION_PORT_DEFAULT, OPTION_PORT_DEFAULT);
+        add_option(args, "--listen", text);
+    }
+    return COMMAND_DONE;
+}
+
+static int add_http(const struct command_line *line, struct args *args)
+{
+    struct address address;
+    const char *text = command_line_find(line, "http");
+    if (!text)
+        return command_line_has(line, "http-name") ? print_usage("--http-name needs --http") : COMMAND_DONE;
+    if (!gate_parse_address(text, &address))
+        return print_usage(
+            "--http %.60s: expected a port, like %d, or a numeric address and port, like 0.0.0.0:%d", text,
+            GATE_PORT_DEFAULT, GATE_PORT_DEFAULT);
+    add_option(args, "--http", text);
+    for (size_t i = 0; (text = command_line_find_nth(line, "http-name", i)); i++) {
+        if (i == GATE_NAME_COUNT_MAX)
+            return print_usage("--http-name: at most %d names", GATE_NAME_COUNT_MAX);
+        if (!text[0] || strpbrk(text, ":/ "))
+            return print_usage("--http-name %.60s: expected only a host name, like nas.lan", text);
+        add_option(args, "--http-name", text);
+    }
+    return COMMAND_DONE;
+}
+
+static int read_capacity(const struct command_line *line, struct resources_item *items, size_t *count)
+{
+    const char *text = command_line_find(line, "slots");
+    const char *why = text ? resources_parse(RESOURCES_SLOTS, text, &items[(*count)++]) : NULL;
+    if (why)
+        return print_usage("--slots %.40s: %s", text, why);
+    for (size_t i = 0; *count <= RESOURCES_COUNT_MAX && (text = command_line_find_nth(line, "resource", i));
+         i++) {
+        why = resources_parse_pair(text, &items[*count]);
+        if (!why && resources_amount(&(struct resources){items, *count}, items[*count].name))
+            why = "this resource is given twice";
+        if (why)
+            return print_usage("--resource %.60s: %s", text, why);
+        ++*count;
+    }
+    capacity_fill(items, count);
+    return *count <= RESOURCES_COUNT_MAX
+               ? COMMAND_DONE
+               : print_usage("--resource: at most %d besides slots, cpu and memory", RESOURCES_COUNT_MAX - 3);
+}
+
+static int add_capacity(const struct command_line *line, struct args *args)
+{
+    struct resources_item items[RESOURCES_COUNT_MAX + 4];
+    size_t count = 0;
+    RETURN_IF_ERROR(read_capacity(line, items, &count));
+    for (size_t i = 0; i < count; i++) {
+        char amount[RESOURCES_TEXT_ROOM];
+        resources_print(&items[i], false, amount);
+        snprintf(args->resources[i], sizeof args->resources[i], "%.15s=%s", items[i].name, amount);
+        add_option(args, "--resource", args->resources[i]);
+    }
+    return COMMAND_DONE;
+}
+
+static int add_discipline(const struct command_line *line, struct args *args)
+{
+    struct discipline_choice choice;
+    const char *text = command_line_find(line, "queue"), *why = text ? discipline_parse(text, &choice) : NULL;
+    if (why)
+        return print_usage("--queue %.60s: %s", text, why);
+    if (text)
+        add_option(args, "--queue", text);
+    return COMMAND_DONE;
+}
+
+static int read_addresses(const struct command_line *line, const char *option,
+                          const char *places[LIMIT_ADDRESS_COUNT_MAX], size_t *ret_count)
+{
+    const char *text;
+    for (size_t i = 0; (text = command_line_find_nth(line, option, i)); i++) {
+        char where[32];
+        snprintf(where, sizeof where, "--%s", option);
+        if (i == LIMIT_ADDRESS_COUNT_MAX)
+            return print_usage("%s: at most %d addresses", where, LIMIT_ADDRESS_COUNT_MAX);
+        RETURN_IF_ERROR(option_check_host(where, text));
+        places[i] = text;
+        *ret_count = i + 1;
+    }
+    return COMMAND_DONE;
+}
+
+static int read_metered(const struct command_line *line, struct sensors_machine *machine)
+{
+    for (const char *name; (name = command_line_find_nth(line, "metered", machine->metered_count));) {
+        if (machine->metered_count == SENSORS_METERED_COUNT_MAX)
+            return print_usage("--metered: at most %d interfaces", SENSORS_METERED_COUNT_MAX);
+        if (!conditions_is_link(name))
+            return print_usage("--metered %s: expected one interface name, like wlan0", name);
+        machine->metered[machine->metered_count++] = name;
+    }
+    return COMMAND_DONE;
+}
+
+static int read_group(const struct command_line *line, struct args *args, struct runner_options *options)
+{
+    const char *name = command_line_find(line, "group");
+    const struct group *group = name ? getgrnam(name) : NULL;
+    if (!name)
+        return COMMAND_DONE;
+    if (!group)
+        return print_usage("--group %.60s: no such group on this machine; create it with `groupadd %.60s`",
+                           name, name);
+    options->has_group = true;
+    options->group = group->gr_gid;
+    add_option(args, "--guests", "yes");
+    return COMMAND_DONE;
+}
+
+static int read_options(const struct command_line *line, struct args *args, struct runner_options *options)
+{
+    struct places_config *places = &options->addresses;
+    RETURN_IF_ERROR(add_listen(line, args));
+    RETURN_IF_ERROR(add_http(line, args));
+    RETURN_IF_ERROR(add_capacity(line, args));
+    RETURN_IF_ERROR(add_discipline(line, args));
+    RETURN_IF_ERROR(read_addresses(line, "advertise", places->advertise, &places->advertise_count));
+    RETURN_IF_ERROR(read_addresses(line, "seed", places->seeds, &places->seed_count));
+    RETURN_IF_ERROR(read_metered(line, &options->machine));
+    RETURN_IF_ERROR(read_group(line, args, options));
+    if (command_line_has(line, "no-beacon"))
+        add_option(args, "--beacon", "no");
+    options->arguments = args->items;
+    options->argument_count = args->count;
+    return COMMAND_DONE;
+}
+
+int agent_check_options(const struct command_line *line)
+{
+    return read_options(line, &(struct args){0}, &(struct runner_options){0});
+}
+
+int commands_agent(const struct command_line *line)
+{
+    struct args args = {0};
+    AUTO_FREE char *directory = place_dir(line);
+    struct runner_options options = {.directory = directory,
+                                     .policy_file = command_line_find(line, "policy"),
+                                     .build = KATYDID_VERSION,
+                                     .store_version = schema_version()};
+    RETURN_IF_ERROR(read_options(line, &args, &options));
+    return runner_main(&options);
+}

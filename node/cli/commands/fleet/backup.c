@@ -1,0 +1,318 @@
+// the `backup` command: writes all signed records of a fleet, unmodified, to one encrypted file (backup_archive.h).
+// Records are verified as they arrive from the agent, so that a finished backup can always be restored
+// (restore.c).
+#include <errno.h>
+#include <fcntl.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "node/cli/keys/backup_archive.h"
+#include "node/cli/client/inventory.h"
+#include "node/cli/keys/keystore.h"
+#include "node/cli/client/nodes.h"
+#include "node/cli/keys/passphrase.h"
+#include "node/cli/commands.h"
+#include "node/ledger/row.h"
+#include "node/os/clock.h"
+#include "node/os/file_update.h"
+#include "proto/base/sorted.h"
+
+enum {
+    DUE_COUNT_MAX = 10000, // maximum number of due times saved per job
+    SEGMENT_PAGE = 64,
+};
+
+struct ids {
+    struct hash *items; // owned, sorted
+    size_t count, capacity;
+};
+
+struct backup {
+    const struct command_line *line;
+    struct session session;
+    struct table table;
+    struct archive_writer writer;
+    struct inventory inventory;
+    struct ids written;          // history records already written; several replicas send the same one
+    struct ids output_runs;      // runs of the current job that have output
+    uint32_t segment_end;        // highest output segment index seen for the current run, plus 1
+    char key_name[NAME_ROOM];    // name of the included operator key, or "" if none
+    char unreachable[NAME_ROOM]; // an unreachable node that may hold more history, or ""
+};
+
+static int compare_ids(const void *a, const void *b)
+{
+    return memcmp(a, b, sizeof(struct hash));
+}
+
+// Inserts `id` into the sorted set. Returns false if it was already present.
+static bool add_id(struct ids *ids, const void *id, size_t size)
+{
+    struct hash padded = {{0}};
+    size_t at;
+    memcpy(padded.b, id, size);
+    if (sorted_find(SORTED(ids->items, ids->count, compare_ids), &padded, &at))
+        return false;
+    *SORTED_INSERT(ids->items, ids->count, ids->capacity, at) = padded;
+    return true;
+}
+
+// ---- operators and nodes ----
+
+static void add_head(struct backup *backup)
+{
+    const struct trust *trust = &backup->session.trust;
+    CLEANUP(buffer_deinit) struct buffer head = {0};
+    buffer_add(&head, &trust->log.fleet, sizeof trust->log.fleet);
+    buffer_add(&head, &trust->node, sizeof trust->node);
+    buffer_add_u64(&head, (uint64_t)clock_wall_ms());
+    archive_add(&backup->writer, ARCHIVE_HEAD, buffer_view(&head));
+}
+
+// Adds the operator key file to the backup unmodified, so a passphrase-protected key stays protected.
+static int add_key(struct backup *backup)
+{
+    const char *chosen = command_line_find(backup->line, "operator");
+    struct keystore_text file;
+    struct keystore_key key;
+    AUTO_FREE char *path =
+        chosen ? base_copy_text(chosen) : keystore_path(backup->session.trust.keys, KEYSTORE_OPERATOR_FILE);
+    bool is_wanted = !command_line_has(backup->line, "no-key") && (chosen || access(path, F_OK) == 0);
+    int status = is_wanted ? keystore_read(path, &file, &key) : COMMAND_DONE;
+    if (is_wanted && status == COMMAND_DONE) {
+        if (key.role != KEYSTORE_OPERATOR ||
+            !hash_equal(&key.fleet.hash, &backup->session.trust.log.fleet.hash))
+            status = print_failure(
+                "%s is not an operator key of this fleet; specify another, or add --no-key", path);
+        else
+            archive_add(&backup->writer, ARCHIVE_KEY, bytes_of_text(file.text));
+        memcpy(backup->key_name, key.name, sizeof backup->key_name);
+    }
+    sodium_memzero(&file, sizeof file);
+    return status;
+}
+
+static void add_authority(struct backup *backup)
+{
+    const struct authority_log *log = &backup->session.trust.log;
+    const struct tree *records = &backup->session.directory.records;
+    archive_add(&backup->writer, ARCHIVE_RECORD, buffer_view(&log->genesis_envelope));
+    for (size_t i = 0; i < log->entry_count; i++)
+        archive_add(&backup->writer, ARCHIVE_RECORD, buffer_view(&log->entries[i]->envelope));
+    for (const struct directory_record *record = tree_find_first(records); record;
+         record = tree_find_after(records, &record->id))
+        archive_add(&backup->writer, ARCHIVE_RECORD, directory_record_bytes(record));
+}
+
+static int add_members(struct backup *backup)
+{
+    struct client *client = &backup->session.client;
+    struct control_reply reply;
+    client_send(client, &(struct control_request){.kind = CONTROL_MEMBERS});
+    while (client_next(client, CONTROL_REPLY_MEMBER, &reply)) {
+        if (reply.is.member.state == CONTROL_LEFT)
+            continue;
+        archive_add(&backup->writer, ARCHIVE_MEMBER, bytes_of(&reply.is.member.node, sizeof(struct node_id)));
+        backup->inventory.machines++;
+    }
+    return client_end(client);
+}
+
+// ---- jobs ----
+
+static int add_table(struct backup *backup)
+{
+    struct client *client = &backup->session.client;
+    struct control_reply reply;
+    int refusal = 0;
+    client_send(client, &(struct control_request){.kind = CONTROL_BACKUP});
+    while (client_next(client, CONTROL_REPLY_RECORD, &reply)) {
+        struct record_id id;
+        int outcome = table_add(&backup->table, &backup->session.trust.log, reply.is.record, &id);
+        if (outcome == 0 || outcome == TABLE_SUPERSEDED)
+            archive_add(&backup->writer, ARCHIVE_RECORD, reply.is.record);
+        else
+            refusal = outcome;
+    }
+    RETURN_IF_ERROR(client_end(client));
+    if (refusal)
+        return print_failure("the agent sent an invalid job record (%s); try again, or on another node",
+                             table_outcome_text(refusal));
+    return COMMAND_DONE;
+}
+
+// ---- history ----
+
+static void scan_rows(struct backup *backup, const struct envelope *envelope)
+{
+    CLEANUP(arena_deinit) struct arena arena = {0};
+    struct row_list list;
+    bool is_read = row_list_decode(envelope, &arena, &list) == 0;
+    for (size_t i = 0; is_read && i < list.count; i++)
+        if (list.kind == EVENT_ROW_RESULT && list.results[i].output_bytes)
+            (void)add_id(&backup->output_runs, &list.results[i].run, sizeof(struct run_id));
+        else if (list.kind == EVENT_ROW_SEGMENT)
+            backup->segment_end = MAX_OF(backup->segment_end, list.segments[i].index + 1);
+}
+
+static int add_replies(struct backup *backup, const struct control_request *request)
+{
+    struct client *client = &backup->session.client;
+    struct control_reply reply;
+    client_send(client, request);
+    while (client_next(client, CONTROL_REPLY_RECORD, &reply)) {
+        struct envelope envelope;
+        struct record_id id;
+        if (!nodes_verify(&backup->session.directory, &backup->session.trust.log.fleet, reply.is.record,
+                          &envelope, &id) ||
+            !add_id(&backup->written, &id, sizeof id))
+            continue;
+        archive_add(&backup->writer, ARCHIVE_RECORD, reply.is.record);
+        backup->inventory.history++;
+        scan_rows(backup, &envelope);
+    }
+    if (client->end.unreachable_count)
+        snprintf(backup->unreachable, sizeof backup->unreachable, "%s", client->end.unreachable[0]);
+    return client_end(client);
+}
+
+static int add_output(struct backup *backup, const char *job, const struct hash *run)
+{
+    const struct print_text id = print_hex(run, sizeof(struct run_id));
+    struct control_request request = {
+        .kind = CONTROL_BACKUP, .job = job, .run = id.text, .limit = SEGMENT_PAGE};
+    int status;
+    backup->segment_end = 0;
+    do {
+        request.from_number = backup->segment_end;
+        status = add_replies(backup, &request);
+    } while (status == COMMAND_DONE && backup->segment_end >= request.from_number + SEGMENT_PAGE);
+    return status;
+}
+
+static int add_history(struct backup *backup)
+{
+    for (const struct table_job *job = NULL; (job = table_next_job(&backup->table, job));) {
+        const struct table_job_key key = table_job_get_key(job);
+        char name[NAME_JOB_ROOM];
+        snprintf(name, sizeof name, "%s/%s", key.namespace_name, key.name);
+        backup->output_runs.count = 0;
+        RETURN_IF_ERROR(add_replies(
+            backup, &(struct control_request){.kind = CONTROL_BACKUP, .job = name, .limit = DUE_COUNT_MAX}));
+        for (size_t i = 0; i < backup->output_runs.count; i++)
+            RETURN_IF_ERROR(add_output(backup, name, &backup->output_runs.items[i]));
+    }
+    return COMMAND_DONE;
+}
+
+// ---- the backup file ----
+
+static int write_all(struct backup *backup, FILE *file, const char *passphrase)
+{
+    RETURN_IF_ERROR(archive_begin(&backup->writer, file, passphrase));
+    add_head(backup);
+    add_authority(backup);
+    RETURN_IF_ERROR(add_key(backup));
+    RETURN_IF_ERROR(add_members(backup));
+    RETURN_IF_ERROR(add_table(backup));
+    if (command_line_has(backup->line, "history"))
+        RETURN_IF_ERROR(add_history(backup));
+    archive_end(&backup->writer);
+    if (fflush(file) != 0 || ferror(file))
+        return print_failure("cannot write the backup: %s", strerror(errno));
+    return COMMAND_DONE;
+}
+
+static int check_target(const char *path)
+{
+    struct stat there;
+    if (lstat(path, &there) != 0)
+        return COMMAND_DONE;
+    if (!S_ISREG(there.st_mode))
+        return print_failure("%s is not a regular file; specify one, or redirect the output with >", path);
+    if (!archive_may_replace(path))
+        return print_failure("%s exists and is not a backup, so it was not overwritten; choose another file",
+                             path);
+    return COMMAND_DONE;
+}
+
+// Writes the backup to `path`. An existing backup is replaced only once the new one is complete and on disk.
+static int write_file(struct backup *backup, const char *path, const char *passphrase)
+{
+    struct file_update update = {.directory = AT_FDCWD, .path = path};
+    FILE *file = file_update_begin(&update) == 0 ? fdopen(update.fd, "w") : NULL;
+    int status = file ? write_all(backup, file, passphrase) : print_failure("%s: %s", path, strerror(errno));
+    int error = file_update_finish(&update, status == COMMAND_DONE ? 0 : -ECANCELED);
+    bool is_unsupported =
+        update.is_in_place && error == -EINVAL; // some network shares cannot sync a directory
+    if (status == COMMAND_DONE && error && !is_unsupported)
+        status = print_failure("%s: %s", path, strerror(-error));
+    if (file)
+        fclose(file);
+    return status;
+}
+
+static void print_key_notes(const struct backup *backup)
+{
+    AUTO_FREE char *root = keystore_path(backup->session.trust.keys, KEYSTORE_ROOT_FILE);
+    if (backup->key_name[0])
+        print_notice(
+            "the backup includes the key of operator %s: anyone with the file and passphrase can act as %s",
+            backup->key_name, backup->key_name);
+    else
+        print_notice(
+            "the backup includes no operator key, and `init --from` needs one: store one separately");
+    if (access(root, F_OK) == 0)
+        print_notice("root keys are never backed up; %s is still on this machine: move it somewhere safe",
+                     root);
+    else
+        print_notice("root keys are never backed up");
+}
+
+static void print_summary(struct backup *backup)
+{
+    inventory_count(&backup->inventory, &backup->session.trust.log, &backup->table);
+    if (backup->unreachable[0])
+        print_notice("%s is unreachable; the history may be incomplete", backup->unreachable);
+    if (command_line_has(backup->line, "json")) {
+        json_t *document = inventory_document(&backup->inventory);
+        json_object_set_new(document, "key", document_text_or_null(backup->key_name));
+        json_object_set_new(document, "complete", json_boolean(!backup->unreachable[0]));
+        document_print(document);
+        return;
+    }
+    print_notice("backed up fleet %s: %s", backup->session.trust.log.genesis.name,
+                 inventory_print(&backup->inventory).text);
+    print_key_notes(backup);
+}
+
+int commands_backup(const struct command_line *line)
+{
+    const char *path = command_line_argument(line, 0);
+    struct backup backup = {.line = line};
+    char *passphrase = NULL;
+    path = path && strcmp(path, "-") != 0 ? path : NULL;
+    if (!path && (isatty(STDOUT_FILENO) || command_line_has(line, "json")))
+        return print_usage("specify an output file: katydid backup home.katydid");
+    table_init(&backup.table);
+    int status = session_open(line, &backup.session);
+    if (status == COMMAND_DONE && path)
+        status = check_target(path);
+    if (status == COMMAND_DONE)
+        status = archive_ask_passphrase(line, true, &passphrase);
+    if (status == COMMAND_DONE)
+        status = nodes_load(&backup.session);
+    if (status == COMMAND_DONE)
+        status = path ? write_file(&backup, path, passphrase) : write_all(&backup, stdout, passphrase);
+    if (status == COMMAND_DONE)
+        print_summary(&backup);
+    passphrase_wipe(passphrase);
+    sodium_memzero(&backup.writer, sizeof backup.writer);
+    free(backup.written.items);
+    free(backup.output_runs.items);
+    table_deinit(&backup.table);
+    session_close(&backup.session);
+    return status;
+}

@@ -1,0 +1,233 @@
+// the `init` command: creates a fleet with one node. The user's keys go to the keystore and the node's keys
+// to the data directory; the two sets of secrets are never stored together.
+#include <sodium.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "node/cli/setup/node_setup.h"
+#include "node/cli/keys/keystore.h"
+#include "node/cli/options/option.h"
+#include "node/cli/keys/passphrase.h"
+#include "node/cli/client/location.h"
+#include "node/cli/commands.h"
+#include "node/cli/commands/fleet/restore.h"
+#include "node/cli/commands/fleet/service.h"
+#include "node/cli/output/json_output.h"
+#include "node/cli/output/print.h"
+#include "node/cli/output/wrap.h"
+#include "node/os/clock.h"
+
+struct setup {
+    char node_name[NAME_ROOM];
+    char fleet_name[NAME_ROOM];
+    struct labels labels;
+    struct arena arena; // backs `labels`
+    char *passphrase;   // NULL if the keys are stored unencrypted
+    struct keystore_key root, spare, operator_;
+    struct agent_keys node;
+    struct fleet_id fleet;
+    struct buffer genesis, authority, node_record, node_keys; // signed envelopes
+    struct birth_records records;                             // all signed records, for the network process
+    char *keys;                                               // path of the user's key directory
+};
+
+static void setup_deinit(struct setup *setup)
+{
+    passphrase_wipe(setup->passphrase);
+    keystore_wipe(&setup->root);
+    keystore_wipe(&setup->spare);
+    keystore_wipe(&setup->operator_);
+    agent_keys_wipe(&setup->node);
+    arena_deinit(&setup->arena);
+    buffer_deinit(&setup->genesis);
+    buffer_deinit(&setup->authority);
+    buffer_deinit(&setup->node_record);
+    buffer_deinit(&setup->node_keys);
+    birth_records_deinit(&setup->records);
+    free(setup->keys);
+}
+
+// ---- options ----
+
+static int read_options(const struct command_line *line, struct setup *setup)
+{
+    option_host_name(setup->node_name);
+    RETURN_IF_ERROR(option_name(line, "name", setup->node_name));
+    memcpy(setup->fleet_name, setup->node_name, NAME_ROOM);
+    RETURN_IF_ERROR(option_name(line, "fleet", setup->fleet_name));
+    RETURN_IF_ERROR(option_labels(line, &setup->arena, &setup->labels));
+    if (command_line_has(line, "passphrase"))
+        RETURN_IF_ERROR(passphrase_ask("the key", true, &setup->passphrase));
+    return COMMAND_DONE;
+}
+
+// ---- keys and records ----
+
+static struct record_id sign(struct setup *setup, const struct keystore_key *key, enum envelope_kind kind,
+                             struct buffer *body, struct buffer *out)
+{
+    struct envelope_signer signer = keystore_signer(key);
+    struct record_id id = envelope_sign(&signer, kind, buffer_view(body), out);
+    birth_add_record(&setup->records, &id.hash, buffer_view(out));
+    sodium_memzero(&signer, sizeof signer);
+    buffer_deinit(body);
+    return id;
+}
+
+static void make_genesis(struct setup *setup)
+{
+    const struct public_key roots[] = {setup->root.public_key, setup->spare.public_key};
+    struct genesis genesis = {.root_keys = roots, .root_key_count = COUNT_OF(roots), .threshold = 1};
+    struct buffer body = {0};
+    clock_entropy(genesis.random, sizeof genesis.random);
+    memcpy(genesis.name, setup->fleet_name, NAME_ROOM);
+    genesis_encode(&genesis, &body);
+    setup->fleet.hash = sign(setup, &setup->root, ENVELOPE_GENESIS, &body, &setup->genesis).hash;
+    setup->root.fleet = setup->spare.fleet = setup->operator_.fleet = setup->node.fleet = setup->fleet;
+}
+
+// Signs entry 1 of the authority log, which grants the first operator all permissions.
+static void make_authority(struct setup *setup)
+{
+    static const char *const ALL[] = {"*"};
+    struct authority_entry entry = {
+        .number = 1,
+        .previous = setup->fleet.hash,
+        .change = AUTHORITY_OPERATOR,
+        .operator_ = {.key = setup->operator_.public_key,
+                      .scope = {.namespaces = ALL,
+                                .namespace_count = 1,
+                                .actions = ALL,
+                                .action_count = 1,
+                                .users = ALL,
+                                .user_count = 1}},
+    };
+    struct buffer body = {0};
+    memcpy(entry.operator_.name, setup->operator_.name, NAME_ROOM);
+    authority_entry_encode(&entry, &body);
+    sign(setup, &setup->root, ENVELOPE_AUTHORITY, &body, &setup->authority);
+}
+
+static struct record_id make_node_record(struct setup *setup)
+{
+    struct node_record record = {
+        .node_key = agent_keys_node_key(&setup->node),
+        .labels = setup->labels,
+        .weight = BIRTH_WEIGHT,
+        .serial = 1,
+        .authority_number = 1,
+    };
+    struct buffer body = {0};
+    clock_entropy(record.salt, sizeof record.salt);
+    memcpy(record.name, setup->node_name, NAME_ROOM);
+    node_record_encode(&record, &body);
+    return sign(setup, &setup->operator_, ENVELOPE_NODE, &body, &setup->node_record);
+}
+
+static void make_all(struct setup *setup)
+{
+    const char *login = place_login();
+    keystore_generate(KEYSTORE_ROOT, "root", &setup->root);
+    keystore_generate(KEYSTORE_ROOT, "spare-root", &setup->spare);
+    keystore_generate(KEYSTORE_OPERATOR, name_is_valid(bytes_of_text(login)) ? login : "operator",
+                      &setup->operator_);
+    agent_keys_generate(&setup->node);
+    make_genesis(setup);
+    make_authority(setup);
+    struct record_id node_record = make_node_record(setup);
+    struct record_id keys = birth_sign_keys(&setup->node, &node_record, &setup->node_keys);
+    birth_add_record(&setup->records, &keys.hash, buffer_view(&setup->node_keys));
+}
+
+// ---- saving ----
+
+static int save_user_keys(const struct setup *setup)
+{
+    static const char *const FILES[] = {KEYSTORE_ROOT_FILE, KEYSTORE_SPARE_FILE, KEYSTORE_OPERATOR_FILE};
+    const struct keystore_key *keys[] = {&setup->root, &setup->spare, &setup->operator_};
+    RETURN_IF_ERROR(keystore_create(setup->keys));
+    for (size_t i = 0; i < COUNT_OF(FILES); i++) {
+        AUTO_FREE char *path = keystore_path(setup->keys, FILES[i]);
+        RETURN_IF_ERROR(keystore_save(path, keys[i], setup->passphrase));
+    }
+    return COMMAND_DONE;
+}
+
+static int save_node(const struct agent_dir *dir, struct setup *setup)
+{
+    struct bytes authority = buffer_view(&setup->authority), node = buffer_view(&setup->node_record);
+    struct birth birth = {
+        .keys = &setup->node,
+        .records = &setup->records,
+        .runner = {.pin = {.fleet = setup->fleet, .node_key = agent_keys_node_key(&setup->node)},
+                   .genesis = buffer_view(&setup->genesis),
+                   .authority = &authority,
+                   .authority_count = 1,
+                   .node = &node,
+                   .node_count = 1},
+    };
+    memcpy(birth.runner.pin.node_name, setup->node_name, NAME_ROOM);
+    return birth_save(dir, &birth);
+}
+
+// ---- output ----
+
+static void print_created(const struct command_line *line, const struct setup *setup, const char *directory)
+{
+    struct print_text fleet = print_hex(&setup->fleet, HASH_SIZE);
+    if (command_line_has(line, "json")) {
+        struct public_key key = agent_keys_node_key(&setup->node);
+        struct node_id id = node_id_of(&key);
+        document_print(json_pack("{s:s, s:s, s:s, s:o, s:o, s:o}", "fleet", fleet.text, "fleet_name",
+                                 setup->fleet_name, "node", setup->node_name, "id",
+                                 document_hex(&id, sizeof id), "dir", document_text(directory), "keys",
+                                 document_text(setup->keys)));
+        return;
+    }
+    print_line("created fleet %s (%.16s) with this machine as node %s", setup->fleet_name, fleet.text,
+               setup->node_name);
+    print_line("your keys  %s/%s, %s and %s", setup->keys, KEYSTORE_OPERATOR_FILE, KEYSTORE_ROOT_FILE,
+               KEYSTORE_SPARE_FILE);
+    wrap_field("           ", "move the two root keys off this machine, to two safe places: they control who "
+                              "may sign, and they cannot be recreated");
+    AUTO_FREE char *advice = service_advice(line, directory);
+    if (advice)
+        print_line("next       %s", advice);
+}
+
+static int make_and_save(const struct command_line *line, struct setup *setup, const struct agent_dir *dir)
+{
+    make_all(setup);
+    setup->keys = place_keys(line, &setup->fleet);
+    RETURN_IF_ERROR(save_user_keys(setup));
+    RETURN_IF_ERROR(save_node(dir, setup));
+    print_created(line, setup, dir->path);
+    return COMMAND_DONE;
+}
+
+static int make_fleet(const struct command_line *line)
+{
+    CLEANUP(setup_deinit) struct setup setup = {0};
+    struct agent_dir dir;
+    RETURN_IF_ERROR(read_options(line, &setup));
+    RETURN_IF_ERROR(service_prepare(line));
+    AUTO_FREE char *path = place_dir(line);
+    int status =
+        agent_dir_create(&dir, path) ? print_failure("%s", dir.why) : make_and_save(line, &setup, &dir);
+    agent_dir_close(&dir);
+    return status;
+}
+
+int commands_init(const struct command_line *line)
+{
+    bool restores = command_line_has(line, "from");
+    if (!restores && command_line_has(line, "passphrase-file"))
+        return print_usage(
+            "--passphrase-file is for opening a backup: add --from FILE, or use --passphrase for new keys");
+    RETURN_IF_ERROR(restores ? restore_fleet(line) : make_fleet(line));
+    RETURN_IF_ERROR(service_finish(line));
+    if (!restores && !command_line_has(line, "json"))
+        print_line("%s       katydid add hello --every 1m%s --shell \"echo hello\"",
+                   command_line_has(line, "service") ? "next" : "    ", place_user() ? "" : " --user root");
+    return COMMAND_DONE;
+}

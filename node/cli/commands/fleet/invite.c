@@ -1,0 +1,297 @@
+// the `invite` command: creates a join token. The token's key is generated here and stored only in the token.
+// The agent receives the signed invite, and the token tells the joining node how to reach and authenticate
+// that agent.
+#include <sodium.h>
+#include <stdio.h>
+
+#include "crdt/permission.h"
+#include "crdt/scope.h"
+#include "node/cli/client/nodes.h"
+#include "node/cli/options/option.h"
+#include "node/cli/client/session.h"
+#include "node/cli/commands.h"
+#include "node/cli/jobfile/zone_file.h"
+#include "node/cli/output/json_output.h"
+#include "node/cli/output/grid.h"
+#include "node/cli/output/local_time.h"
+#include "node/cli/output/print.h"
+#include "node/os/clock.h"
+#include "node/os/socket.h"
+#include "proto/peer/invite_token.h"
+
+enum { EXPIRES_MS_DEFAULT = 24 * 3600 * 1000 };
+
+struct inviting {
+    struct session session;
+    struct arena arena; // backs the labels
+    struct invite invite;
+    struct token token;
+    struct secret_key token_secret;
+    struct buffer expels; // with --replace: signed revocation of the old node's key
+};
+
+// ---- options ----
+
+static int read_options(const struct command_line *line, struct inviting *inviting)
+{
+    struct invite *invite = &inviting->invite;
+    const char *uses = command_line_find(line, "uses");
+    uint64_t duration_ms = EXPIRES_MS_DEFAULT;
+    *invite = (struct invite){.name_pattern = "*", .made_ms = clock_wall_ms(), .uses = 1};
+    RETURN_IF_ERROR(option_labels(line, &inviting->arena, &invite->labels));
+    if (uses && !command_line_parse_count(uses, LIMIT_MEMBER_COUNT_MAX, &invite->uses))
+        return print_usage("--uses %s: expected a number from 1 to %d", uses, LIMIT_MEMBER_COUNT_MAX);
+    RETURN_IF_ERROR(option_duration(line, "expires", &duration_ms));
+    if (duration_ms == 0)
+        return print_usage("--expires 0s: such a token could never be used");
+    invite->expires_ms = clock_wall_ms() + (int64_t)duration_ms;
+    return COMMAND_DONE;
+}
+
+// ---- identity and addresses of the inviting node ----
+
+// Puts the local node's public key into the token. The pin file identifies the node, and its key comes from
+// signed directory records.
+static int load_key(struct inviting *inviting)
+{
+    const struct directory_node *self =
+        directory_find(&inviting->session.directory, &inviting->invite.redeemer);
+    if (!self || !self->has_keys || self->is_revoked)
+        return print_failure("the agent cannot prove that its node belongs to the fleet%s",
+                             self && self->is_revoked ? ": it was expelled" : "; do not trust it");
+    inviting->token.redeemer_key = self->datagram_key;
+    return COMMAND_DONE;
+}
+
+// Handles --replace. The new node inherits the old node's name and labels, and the old node's key is revoked
+// when the new one joins.
+static int plan_replacement(const struct command_line *line, struct inviting *inviting)
+{
+    const char *name = command_line_find(line, "replace");
+    const struct directory_node *node;
+    if (!name)
+        return COMMAND_DONE;
+    RETURN_IF_ERROR(nodes_find(&inviting->session, name, &node));
+    if (node_id_equal(&node->id, &inviting->invite.redeemer))
+        return print_failure("%s cannot invite its own replacement: run this on another node", node->name);
+    inviting->invite.name_pattern = node->name;
+    if (!inviting->invite.labels.count)
+        inviting->invite.labels = node->labels;
+    if (!node->is_revoked)
+        RETURN_IF_ERROR(nodes_expel(&inviting->session, node, false, &inviting->expels));
+    inviting->invite.expels = buffer_view(&inviting->expels);
+    return COMMAND_DONE;
+}
+
+static void add_address(struct token *token, const char *text, bool *all_local)
+{
+    struct address address;
+    if (token->address_count == COUNT_OF(token->addresses) || !address_parse(text, 0, &address) ||
+        !address.port || !address_is_unicast(&address))
+        return;
+    token->addresses[token->address_count++] = address;
+    *all_local = *all_local && socket_is_local(&address);
+}
+
+// Puts the agent's addresses into the token. They need no verification, because the joining node
+// authenticates the agent by its key.
+static int load_addresses(struct inviting *inviting)
+{
+    struct control_reply reply;
+    bool all_local = true;
+    RETURN_IF_ERROR(client_ask_self(&inviting->session.client, &reply));
+    for (size_t i = 0; i < reply.is.status.listen_count; i++)
+        add_address(&inviting->token, reply.is.status.listen[i], &all_local);
+    if (!inviting->token.address_count)
+        return print_failure(
+            "the agent has no address that other nodes can reach; start it with --advertise");
+    if (all_local)
+        print_notice("this machine has no network yet, or its agent listens only on loopback: other machines "
+                     "must use `katydid join - --at ADDRESS`");
+    return COMMAND_DONE;
+}
+
+// ---- the token ----
+
+static void sign_invite(struct session *session, struct invite *invite)
+{
+    CLEANUP(buffer_deinit) struct buffer body = {0};
+    invite->authority_number = session->signer.authority_number;
+    invite_encode(invite, &body);
+    envelope_sign(&session->signer.key, ENVELOPE_INVITE, buffer_view(&body), session_add(session));
+}
+
+static int put_invite(struct inviting *inviting)
+{
+    clock_entropy(inviting->token.seed, sizeof inviting->token.seed);
+    envelope_keypair(inviting->token.seed, &inviting->invite.token_key, &inviting->token_secret);
+    sign_invite(&inviting->session, &inviting->invite);
+    return session_put(&inviting->session);
+}
+
+static void print_token(const struct command_line *line, const struct inviting *inviting)
+{
+    CLEANUP(buffer_deinit) struct buffer text = {0};
+    token_encode(&inviting->token, &text);
+    if (command_line_has(line, "json")) {
+        document_print(json_pack("{s:o, s:o, s:I}", "token", document_bytes(buffer_view(&text)), "expires",
+                                 document_time(inviting->invite.expires_ms), "uses",
+                                 (json_int_t)inviting->invite.uses));
+    } else {
+        print_line("%.*s", (int)text.size, (const char *)text.data);
+        print_notice(
+            "pass it to `katydid join -` on the new machine, on stdin; it admits %u machine%s and expires %s",
+            inviting->invite.uses, inviting->invite.uses == 1 ? "" : "s",
+            print_relative(inviting->invite.expires_ms, clock_wall_ms()).text);
+        if (inviting->expels.size)
+            print_notice("once the token is used, the current %s will be expelled",
+                         command_line_find(line, "replace"));
+    }
+    sodium_memzero(text.data, text.size);
+}
+
+static int invite(const struct command_line *line, struct inviting *inviting)
+{
+    RETURN_IF_ERROR(nodes_open(line, &inviting->session));
+    struct authority_log_head head = authority_log_get_head(&inviting->session.trust.log);
+    inviting->token.fleet = inviting->session.trust.log.fleet;
+    inviting->token.authority_number = head.number;
+    inviting->token.authority_head = head.id.hash;
+    inviting->invite.redeemer = inviting->session.trust.node;
+    RETURN_IF_ERROR(load_key(inviting));
+    RETURN_IF_ERROR(plan_replacement(line, inviting));
+    RETURN_IF_ERROR(nodes_check_scope(&inviting->session, &inviting->invite.labels));
+    RETURN_IF_ERROR(load_addresses(inviting));
+    RETURN_IF_ERROR(put_invite(inviting));
+    print_token(line, inviting);
+    return COMMAND_DONE;
+}
+
+// ---- --list and --revoke: tokens that are still valid ----
+
+struct listing {
+    struct session session;
+    bool revokes;
+    struct grid grid;
+    struct zone_file zone;
+    json_t *documents;
+};
+
+static void add_labels(const struct labels *labels, struct buffer *out)
+{
+    for (size_t i = 0; i < labels->count; i++)
+        buffer_add_format(out, "%s%s=%s", i ? " " : "", labels->items[i].key, labels->items[i].value);
+    if (!labels->count)
+        buffer_add(out, "-", 1);
+    buffer_add_u8(out, 0);
+}
+
+static void show_invite(struct listing *listing, const char *by, const struct invite *invite)
+{
+    CLEANUP(buffer_deinit) struct buffer labels = {0};
+    struct print_text expires = local_time_short(listing->zone.zone, invite->expires_ms, clock_wall_ms());
+    if (permission_term_is_postdated(invite->made_ms, invite->expires_ms, clock_wall_ms()))
+        expires = print_format("void: future-dated");
+    add_labels(&invite->labels, &labels);
+    grid_add(&listing->grid, by);
+    grid_add_format(&listing->grid, "%u", invite->uses);
+    grid_add(&listing->grid, (const char *)labels.data);
+    grid_add(&listing->grid, expires.text);
+    json_array_append_new(listing->documents, json_pack("{s:o, s:I, s:o, s:o}", "by", document_text(by),
+                                                        "uses", (json_int_t)invite->uses, "labels",
+                                                        document_text((const char *)labels.data), "expires",
+                                                        document_time(invite->expires_ms)));
+}
+
+// Revokes a token by signing an invite for the same token key with zero uses. The inviting node then rejects
+// the token. Nodes that have already joined are not affected.
+static void revoke_invite(struct session *session, struct invite *invite)
+{
+    invite->uses = 0;
+    invite->expels = (struct bytes){0};
+    sign_invite(session, invite);
+}
+
+static int handle_invite(struct listing *listing, struct bytes record)
+{
+    struct envelope envelope;
+    struct invite invite;
+    CLEANUP(arena_deinit) struct arena arena = {0};
+    int outcome = envelope_parse(record, &envelope);
+    outcome = outcome ? outcome : invite_decode(envelope.body, &arena, &invite);
+    if (!outcome) {
+        const struct authority_log_operator *by =
+            authority_log_find_operator(&listing->session.trust.log, &envelope.signer);
+        show_invite(listing, by ? by->name : "?", &invite);
+        if (listing->revokes)
+            revoke_invite(&listing->session, &invite);
+    }
+    return outcome ? print_failure("the agent sent an invite that cannot be parsed") : COMMAND_DONE;
+}
+
+static int fetch_invites(const struct command_line *line, struct listing *listing)
+{
+    struct client *client = &listing->session.client;
+    struct control_reply reply;
+    RETURN_IF_ERROR(listing->revokes ? session_open_signing(line, &listing->session)
+                                     : session_open(line, &listing->session));
+    if (listing->revokes)
+        RETURN_IF_ERROR(sign_check(&listing->session.signer, SCOPE_INVITE, NULL, NULL));
+    int status = COMMAND_DONE;
+    client_send(client, &(struct control_request){.kind = CONTROL_INVITES});
+    while (client_next(client, CONTROL_REPLY_RECORD, &reply))
+        if (status == COMMAND_DONE)
+            status = handle_invite(listing, reply.is.record);
+    int end = client_end(client);
+    status = status == COMMAND_DONE ? end : status;
+    return status == COMMAND_DONE ? session_put(&listing->session) : status;
+}
+
+static void print_invites(const struct command_line *line, struct listing *listing)
+{
+    size_t count = json_array_size(listing->documents);
+    if (command_line_has(line, "json")) {
+        document_print(json_incref(listing->documents));
+        return;
+    }
+    if (count)
+        grid_print(&listing->grid, stdout);
+    if (listing->revokes)
+        print_notice("all invite tokens are now invalid (%zu revoked); `katydid members` shows the nodes "
+                     "that already joined",
+                     count);
+    else if (!count)
+        print_notice("no valid invite tokens");
+}
+
+static int list_or_revoke(const struct command_line *line)
+{
+    static const char *const HEADINGS[] = {"BY", "USES", "LABELS", "EXPIRES"};
+    struct listing listing = {
+        .revokes = command_line_has(line, "revoke"), .documents = json_array(), .zone = zone_file_local()};
+    grid_init(&listing.grid, HEADINGS, COUNT_OF(HEADINGS));
+    int status = fetch_invites(line, &listing);
+    if (status == COMMAND_DONE)
+        print_invites(line, &listing);
+    json_decref(listing.documents);
+    grid_deinit(&listing.grid);
+    session_close(&listing.session);
+    return status;
+}
+
+int commands_invite(const struct command_line *line)
+{
+    struct inviting inviting = {0};
+    if (command_line_has(line, "list") || command_line_has(line, "revoke"))
+        return list_or_revoke(line);
+    if (command_line_has(line, "replace") && command_line_has(line, "uses"))
+        return print_usage("--replace cannot be combined with --uses: a node has only one replacement");
+    int status = read_options(line, &inviting);
+    if (status == COMMAND_DONE)
+        status = invite(line, &inviting);
+    session_close(&inviting.session);
+    buffer_deinit(&inviting.expels);
+    arena_deinit(&inviting.arena);
+    sodium_memzero(&inviting, sizeof inviting);
+    return status;
+}

@@ -1,0 +1,402 @@
+// the `join` command: uses a token to add this machine to a fleet. The node's keys are generated first and
+// always kept, so that a retry after a lost reply does not consume another use of the token. Everything else
+// is written only after the inviting node's reply has been verified.
+#include <errno.h>
+#include <fcntl.h>
+#include <sodium.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "node/cli/setup/node_setup.h"
+#include "node/cli/setup/tcp_client.h"
+#include "node/cli/client/client.h"
+#include "node/cli/setup/join_client.h"
+#include "node/cli/setup/join_verify.h"
+#include "node/cli/options/option.h"
+#include "node/cli/client/location.h"
+#include "node/cli/commands.h"
+#include "node/cli/commands/fleet/leave.h"
+#include "node/cli/commands/fleet/service.h"
+#include "node/cli/output/json_output.h"
+#include "node/cli/output/print.h"
+#include "node/os/clock.h"
+
+enum {
+    TOKEN_FILE_SIZE_MAX = 16 * 1024, // allows for line breaks added by a mail program
+    FAILURES_SIZE = 2048,
+    ANSWER_MS = 30 * 1000,
+};
+
+struct joining {
+    struct token token;
+    char name[NAME_ROOM];
+    bool is_chosen; // the name was given with --name
+    struct agent_dir dir;
+    struct agent_keys keys;
+    struct joiner joiner;
+    int socket; // open until our keys record is sent to the inviting node; -1 if closed
+    struct newcomer newcomer;
+    struct buffer keys_record; // signed envelope
+    struct record_id keys_id;
+    char failures[FAILURES_SIZE]; // error text for each address tried
+};
+
+// ---- the token ----
+
+static int read_all(int file, const char *path, char *out, size_t *ret_size)
+{
+    size_t size = 0;
+    for (;;) {
+        ssize_t part = read(file, out + size, TOKEN_FILE_SIZE_MAX - size);
+        if (part < 0 && errno == EINTR)
+            continue;
+        if (part < 0)
+            return print_failure("%s: %s", path, strerror(errno));
+        size += (size_t)part;
+        bool is_line = isatty(file) && size && out[size - 1] == '\n';
+        if (part == 0 || is_line)
+            break;
+        if (size == TOKEN_FILE_SIZE_MAX)
+            return print_failure("%s: far too large for a token", path);
+    }
+    *ret_size = size;
+    return COMMAND_DONE;
+}
+
+// Returns true if the argument appears to be the token itself instead of a file name.
+static bool looks_like_token(const char *argument)
+{
+    return strlen(argument) > 100 && !strpbrk(argument, "/.") && access(argument, F_OK) != 0;
+}
+
+static int open_source(const char *argument, int *ret_file)
+{
+    if (looks_like_token(argument))
+        return print_usage("a token given as an argument is visible to every user of this machine; pass it "
+                           "on stdin (katydid join -) or in a file, and do not use this one any more");
+    int file =
+        strcmp(argument, "-") == 0 ? dup(STDIN_FILENO) : open(argument, O_RDONLY | O_CLOEXEC | O_NOCTTY);
+    if (file < 0)
+        return print_failure("%s: %s", argument, strerror(errno));
+    if (isatty(file))
+        print_notice("paste the token, then press enter");
+    *ret_file = file;
+    return COMMAND_DONE;
+}
+
+static int refuse_token(int outcome, size_t position)
+{
+    if (outcome == TOKEN_BAD_CHARACTER)
+        return print_failure("invalid token: %s (character %zu); copy the whole token again",
+                             token_outcome_text(outcome), position);
+    return print_failure("invalid token: %s; copy the whole token again", token_outcome_text(outcome));
+}
+
+static int read_token(const struct command_line *line, struct token *ret_token)
+{
+    const char *argument = command_line_argument(line, 0);
+    char text[TOKEN_FILE_SIZE_MAX];
+    size_t size = 0, position = 0;
+    int file = -1;
+    int status = open_source(argument, &file);
+    if (status == COMMAND_DONE)
+        status = read_all(file, argument, text, &size);
+    if (file >= 0)
+        close(file);
+    if (status == COMMAND_DONE) {
+        int outcome = token_decode(bytes_of(text, size), ret_token, &position);
+        status = outcome ? refuse_token(outcome, position) : COMMAND_DONE;
+    }
+    sodium_memzero(text, sizeof text);
+    return status;
+}
+
+// Replaces the token's addresses with those given by --at, for when the inviting node has moved.
+static int override_addresses(const struct command_line *line, struct token *token)
+{
+    const char *text;
+    for (size_t i = 0; (text = command_line_find_nth(line, "at", i)); i++) {
+        struct socket_lookup host = {.count = 0};
+        RETURN_IF_ERROR(option_find_host("--at", text, token->addresses[0].port, &host));
+        if (i == 0)
+            token->address_count = 0;
+        for (size_t k = 0; k < host.count && token->address_count < COUNT_OF(token->addresses); k++)
+            token->addresses[token->address_count++] = host.addresses[k];
+    }
+    return COMMAND_DONE;
+}
+
+// ---- keys ----
+
+static int load_keys(struct joining *joining)
+{
+    const struct agent_dir *dir = &joining->dir;
+    int error = agent_keys_load(dir->net, &joining->keys);
+    if (error == -ENOENT) {
+        agent_keys_generate(&joining->keys);
+        error = agent_keys_save(dir->net, dir->network_user, dir->network_group, &joining->keys);
+    }
+    if (error == -EBADMSG)
+        return print_failure("%s/net/keys is damaged and no node is set up there: remove it and try again",
+                             dir->path);
+    return error ? print_failure("%s/net/keys: %s", dir->path, strerror(-error)) : COMMAND_DONE;
+}
+
+// ---- the join exchange ----
+
+static void add_failure(struct joining *joining, const struct address *address, const char *what)
+{
+    char text[ADDRESS_TEXT_ROOM];
+    size_t used = strlen(joining->failures);
+    address_print(address, text);
+    snprintf(joining->failures + used, sizeof joining->failures - used, "%s%s: %s", used ? "; " : "", text,
+             what);
+}
+
+static const char *failure_text(const struct joiner *joiner)
+{
+    switch (joiner->outcome) {
+    case JOINER_IMPOSTOR:
+        return "this is not the machine that invited you";
+    case JOINER_BROKEN:
+        return stream_outcome_text(joiner->stream_outcome);
+    case JOINER_MALFORMED:
+        return "this version cannot parse its reply";
+    default:
+        return "connection closed: it has no valid invite for this token";
+    }
+}
+
+// Runs the join exchange. Returns 0 once `joiner` has an outcome or the peer closes the connection, or
+// -errno. The timeout is longer after the handshake, because the inviting node replies only after it has
+// recorded the token's use on disk.
+static int run_exchange(struct joiner *joiner, int socket)
+{
+    struct call_data data = {.size = 1};
+    int error = call_send(socket, joiner_output(joiner));
+    while (!error && !joiner->outcome && data.size) {
+        bool is_asked = joiner->stream.state == STREAM_OPEN;
+        error = call_receive(socket, is_asked ? ANSWER_MS : LIMIT_HANDSHAKE_MS, &data);
+        if (!error && data.size && joiner_receive(joiner, bytes_of(data.bytes, data.size)) == 0)
+            error = call_send(socket, joiner_output(joiner));
+    }
+    return error;
+}
+
+// Tries to join through one address. Returns true if the answer is final (admitted or refused), false if the
+// next address should be tried.
+static bool try_address(struct joining *joining, const struct address *address)
+{
+    struct joiner_options options = {.token = &joining->token,
+                                     .keys = &joining->keys,
+                                     .name = joining->name,
+                                     .is_chosen = joining->is_chosen};
+    int error = call_open(address, &joining->socket);
+    if (error) {
+        add_failure(joining, address, strerror(-error));
+        return false;
+    }
+    clock_entropy(options.one_time.b, sizeof options.one_time.b);
+    joiner_deinit(&joining->joiner);
+    joiner_init(&joining->joiner, &options);
+    sodium_memzero(&options.one_time, sizeof options.one_time);
+    error = run_exchange(&joining->joiner, joining->socket);
+    int outcome = joining->joiner.outcome;
+    if (outcome == JOINER_ADMITTED)
+        return true;
+    close(joining->socket);
+    joining->socket = -1;
+    if (outcome != JOINER_REFUSED)
+        add_failure(joining, address, error ? strerror(-error) : failure_text(&joining->joiner));
+    return outcome == JOINER_REFUSED;
+}
+
+static int ask_inviter(struct joining *joining)
+{
+    bool is_over = false;
+    for (size_t i = 0; i < joining->token.address_count && !is_over; i++)
+        is_over = try_address(joining, &joining->token.addresses[i]);
+    if (!is_over)
+        return print_failure("cannot join: %s; check that the agent that issued the token is running and "
+                             "reachable, and add --at ADDRESS if its address has changed",
+                             joining->failures);
+    if (joining->joiner.outcome == JOINER_REFUSED)
+        return print_failure("join refused: %s", joining->joiner.refusal);
+    return COMMAND_DONE;
+}
+
+static int verify_reply(struct joining *joining)
+{
+    const struct newcomer_claim claim = {.token = &joining->token,
+                                         .node_key = agent_keys_node_key(&joining->keys),
+                                         .admission = joining->joiner.admission,
+                                         .records = buffer_view(&joining->joiner.records)};
+    int outcome = newcomer_init(&joining->newcomer, &claim);
+    if (outcome)
+        return print_failure(
+            "do not trust the machine that answered: %s; only this machine's keys were saved",
+            newcomer_outcome_text(outcome));
+    return COMMAND_DONE;
+}
+
+// ---- saving ----
+
+static void add_seeds(const struct token *token, struct buffer *out)
+{
+    for (size_t i = 0; i < token->address_count; i++) {
+        char text[ADDRESS_TEXT_ROOM];
+        address_print(&token->addresses[i], text);
+        buffer_add_text(out, text);
+        buffer_add_u8(out, '\n');
+    }
+}
+
+// Writes the node's initial state, including the other members' alive records, which the network process uses
+// to find them.
+static int save(struct joining *joining)
+{
+    struct newcomer *newcomer = &joining->newcomer;
+    CLEANUP(birth_records_deinit) struct birth_records records = {0};
+    CLEANUP(buffer_deinit) struct buffer seeds = {0};
+    birth_add_record(&records, &joining->keys_id.hash, buffer_view(&joining->keys_record));
+    for (size_t i = 0; i < newcomer->member_count; i++)
+        birth_add_member(&records, newcomer->members[i]);
+    add_seeds(&joining->token, &seeds);
+    return birth_save_member(&joining->dir, &(struct birth_known){&newcomer->log, &newcomer->directory},
+                             &joining->keys, &records, buffer_view(&seeds));
+}
+
+// Sends our keys record to the inviting node, so that the fleet can talk to this node as soon as its agent
+// starts.
+static void send_keys(struct joining *joining)
+{
+    joiner_send_keys(&joining->joiner, buffer_view(&joining->keys_record));
+    if (call_send(joining->socket, joiner_output(&joining->joiner)) == 0)
+        call_finish(joining->socket);
+}
+
+// ---- output ----
+
+static void print_joined(const struct command_line *line, const struct joining *joining)
+{
+    const struct newcomer *newcomer = &joining->newcomer;
+    const struct directory_node *self = newcomer->self;
+    struct print_text fleet = print_hex(&joining->token.fleet, HASH_SIZE);
+    if (command_line_has(line, "json")) {
+        document_print(json_pack("{s:s, s:o, s:o, s:o, s:o, s:o}", "fleet", fleet.text, "fleet_name",
+                                 document_text(newcomer->log.genesis.name), "node", document_text(self->name),
+                                 "id", document_hex(&self->id, sizeof self->id), "labels",
+                                 document_labels(&self->labels), "dir", document_text(joining->dir.path)));
+        return;
+    }
+    print_line("joined fleet %s (%.16s) as node %s", newcomer->log.genesis.name, fleet.text, self->name);
+    for (size_t i = 0; i < self->labels.count; i++)
+        print_line("%s %s=%s", i ? "      " : "labels", self->labels.items[i].key,
+                   self->labels.items[i].value);
+    AUTO_FREE char *advice = service_advice(line, joining->dir.path);
+    if (advice)
+        print_line("next   %s", advice);
+}
+
+static int join(const struct command_line *line, struct joining *joining)
+{
+    RETURN_IF_ERROR(load_keys(joining));
+    RETURN_IF_ERROR(ask_inviter(joining));
+    RETURN_IF_ERROR(verify_reply(joining));
+    joining->keys.fleet = joining->token.fleet;
+    joining->keys_id = birth_sign_keys(&joining->keys, &joining->joiner.admission, &joining->keys_record);
+    RETURN_IF_ERROR(save(joining));
+    send_keys(joining);
+    if (strcmp(joining->name, joining->newcomer.self->name) != 0)
+        print_notice("this machine was admitted to the fleet under the name %s",
+                     joining->newcomer.self->name);
+    print_joined(line, joining);
+    return COMMAND_DONE;
+}
+
+// Appends a random suffix to `name` if this is a cloned node with the same name as the original. Clones
+// usually keep the original's host name, and the original still uses it.
+static void rename_clone(const struct command_line *line, const char *path, char name[NAME_ROOM])
+{
+    char taken[NAME_ROOM];
+    uint8_t suffix[2];
+    if (!leave_is_clone(line, path, taken) || strcmp(taken, name) != 0)
+        return;
+    clock_entropy(suffix, sizeof suffix);
+    snprintf(name, NAME_ROOM, "%.*s-%.4s", (int)(NAME_ROOM - sizeof "-0000"), taken,
+             print_hex(suffix, sizeof suffix).text);
+}
+
+static void joining_deinit(struct joining *joining)
+{
+    if (joining->socket >= 0)
+        close(joining->socket);
+    joiner_deinit(&joining->joiner);
+    newcomer_deinit(&joining->newcomer);
+    buffer_deinit(&joining->keys_record);
+    agent_keys_wipe(&joining->keys);
+    sodium_memzero(&joining->token, sizeof joining->token);
+}
+
+static int join_fleet(const struct command_line *line)
+{
+    CLEANUP(joining_deinit)
+    struct joining joining = {.socket = -1, .is_chosen = command_line_has(line, "name")};
+    option_host_name(joining.name);
+    RETURN_IF_ERROR(option_name(line, "name", joining.name));
+    RETURN_IF_ERROR(read_token(line, &joining.token));
+    RETURN_IF_ERROR(override_addresses(line, &joining.token));
+    RETURN_IF_ERROR(service_prepare(line));
+    AUTO_FREE char *path = place_dir(line), *former = NULL;
+    if (command_line_has(line, "anew") && !joining.is_chosen)
+        rename_clone(line, path, joining.name);
+    if (command_line_has(line, "anew"))
+        RETURN_IF_ERROR(leave_clear_dir(line, path, &former));
+    int status =
+        agent_dir_create(&joining.dir, path) ? print_failure("%s", joining.dir.why) : join(line, &joining);
+    agent_dir_close(&joining.dir);
+    if (former)
+        leave_finish(path, former, status == COMMAND_DONE);
+    else if (status != COMMAND_DONE && command_line_has(line, "anew"))
+        print_notice("this machine is not in any fleet now; fix the problem and run `katydid join` again");
+    return status;
+}
+
+int commands_join(const struct command_line *line)
+{
+    RETURN_IF_ERROR(join_fleet(line));
+    return service_finish(line);
+}
+
+// ---- rejoin: gives the agent a peer's address after all known addresses have changed ----
+
+static int rejoin(const struct command_line *line, struct client *client, const struct socket_lookup *host)
+{
+    char texts[LIMIT_ADDRESS_COUNT_MAX][ADDRESS_TEXT_ROOM];
+    const char *names[LIMIT_ADDRESS_COUNT_MAX];
+    for (size_t i = 0; i < host->count; i++) {
+        address_print(&host->addresses[i], texts[i]);
+        names[i] = texts[i];
+    }
+    const struct control_request request = {
+        .kind = CONTROL_REJOIN, .names = names, .name_count = host->count};
+    client->awaited = "a node to answer at that address";
+    if (client_execute(client, &request) != COMMAND_DONE)
+        return client_end(client);
+    if (command_line_has(line, "json"))
+        document_print(json_pack("{s:s}", "text", client->end.text));
+    else
+        print_line("%s", client->end.text);
+    return COMMAND_DONE;
+}
+
+int commands_rejoin(const struct command_line *line)
+{
+    CLEANUP(client_close) struct client client = {0};
+    struct socket_lookup host;
+    RETURN_IF_ERROR(option_find_host("rejoin", command_line_argument(line, 0), OPTION_PORT_DEFAULT, &host));
+    RETURN_IF_ERROR(client_open(line, &client));
+    return rejoin(line, &client, &host);
+}

@@ -1,0 +1,185 @@
+#include "node/cli/commands/fleet/key.h"
+
+#include <sodium.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "crdt/permission.h"
+#include "node/cli/client/session.h"
+#include "node/cli/commands.h"
+#include "node/cli/jobfile/zone_file.h"
+#include "node/cli/output/json_output.h"
+#include "node/cli/output/grid.h"
+#include "node/cli/output/local_time.h"
+#include "node/cli/output/print.h"
+#include "node/os/clock.h"
+#include "proto/base/text.h"
+
+enum { KEY_ID_SIZE_MIN = 4 }; // shortest id prefix that selects an operator
+
+static void add_words(struct buffer *out, const char *title, const char *const *words, size_t count)
+{
+    if (count == 1 && strcmp(words[0], "*") == 0)
+        return;
+    buffer_add_text(out, title);
+    for (size_t i = 0; i < count; i++)
+        buffer_add_format(out, " %s", words[i]);
+    buffer_add_text(out, count ? "; " : " none; ");
+}
+
+static void describe_scope(const struct scope *scope, struct buffer *out)
+{
+    add_words(out, "namespaces", scope->namespaces, scope->namespace_count);
+    add_words(out, "actions", scope->actions, scope->action_count);
+    add_words(out, "users", scope->users, scope->user_count);
+    for (size_t i = 0; i < scope->labels.count; i++)
+        buffer_add_format(out, "nodes %s=%s; ", scope->labels.items[i].key, scope->labels.items[i].value);
+    if (out->size == 0)
+        buffer_add_text(out, "everything; ");
+    out->size -= 2;
+    buffer_add_u8(out, 0);
+}
+
+static const char *state_of(const struct authority_log_operator *operator_)
+{
+    const struct authority_log_grant *grant = &operator_->grants[operator_->grant_count - 1];
+    if (operator_->is_revoked)
+        return "revoked";
+    if (permission_term_is_postdated(grant->granted_ms, grant->not_after_ms, clock_wall_ms()))
+        return "postdated";
+    return grant->not_after_ms && grant->not_after_ms < clock_wall_ms() ? "ended" : "valid";
+}
+
+static json_t *operator_document(const struct authority_log_operator *operator_)
+{
+    const struct authority_log_grant *grant = &operator_->grants[operator_->grant_count - 1];
+    json_t *object = json_object();
+    json_object_set_new(object, "name", document_text(operator_->name));
+    json_object_set_new(object, "id", document_hex(&operator_->id, sizeof operator_->id));
+    json_object_set_new(object, "key", document_hex(&operator_->key, sizeof operator_->key));
+    json_object_set_new(object, "number", document_number(grant->number));
+    json_object_set_new(object, "namespaces",
+                        document_texts(grant->scope.namespaces, grant->scope.namespace_count));
+    json_object_set_new(object, "actions", document_texts(grant->scope.actions, grant->scope.action_count));
+    json_object_set_new(object, "users", document_texts(grant->scope.users, grant->scope.user_count));
+    json_object_set_new(object, "labels", document_labels(&grant->scope.labels));
+    json_object_set_new(object, "expires", document_time(grant->not_after_ms));
+    json_object_set_new(object, "state", json_string(state_of(operator_)));
+    return object;
+}
+
+static void add_operator(struct grid *grid, const struct zone_file *zone,
+                         const struct authority_log_operator *operator_)
+{
+    const struct authority_log_grant *grant = &operator_->grants[operator_->grant_count - 1];
+    CLEANUP(buffer_deinit) struct buffer scope = {0};
+    describe_scope(&grant->scope, &scope);
+    grid_add(grid, operator_->name);
+    grid_add(grid, print_hex(&operator_->id, 4).text);
+    const char *state = state_of(operator_);
+    bool is_valid = strcmp(state, "valid") == 0;
+    grid_add_colour(grid, state, is_valid ? TERMINAL_GREEN : TERMINAL_RED);
+    grid_add(grid, local_time_short(zone->zone, grant->not_after_ms, clock_wall_ms()).text);
+    grid_add(grid, is_valid ? (const char *)scope.data : "nothing");
+}
+
+static int list(const struct command_line *line)
+{
+    static const char *const HEADINGS[] = {"OPERATOR", "ID", "STATE", "UNTIL", "MAY"};
+    CLEANUP(session_close) struct session session = {0};
+    CLEANUP(grid_deinit) struct grid grid = {0};
+    const struct zone_file zone = zone_file_local();
+    json_auto_t *documents = json_array();
+    grid_init(&grid, HEADINGS, COUNT_OF(HEADINGS));
+    RETURN_IF_ERROR(session_open(line, &session));
+    for (size_t i = 0; i < session.trust.log.operator_count; i++) {
+        add_operator(&grid, &zone, &session.trust.log.operators[i]);
+        json_array_append_new(documents, operator_document(&session.trust.log.operators[i]));
+    }
+    if (command_line_has(line, "json"))
+        document_print(json_incref(documents));
+    else
+        grid_print(&grid, stdout);
+    return COMMAND_DONE;
+}
+
+const struct authority_log_operator *key_find_operator(const struct trust *trust, const char *text)
+{
+    const struct authority_log_operator *found = NULL;
+    for (size_t i = 0; i < trust->log.operator_count; i++) {
+        const struct authority_log_operator *operator_ = &trust->log.operators[i];
+        struct print_text id = print_hex(&operator_->id, sizeof operator_->id);
+        bool is_match = strcmp(operator_->name, text) == 0 ||
+                        (strlen(text) >= KEY_ID_SIZE_MIN && text_starts_with(id.text, text));
+        if (is_match && (!found || found->is_revoked))
+            found = operator_;
+    }
+    return found;
+}
+
+static int check_root(const struct trust *trust, const char *path, const struct keystore_key *key)
+{
+    const struct node_id id = node_id_of(&key->public_key);
+    if (key->role != KEYSTORE_ROOT)
+        return print_failure("%s is an operator key; this command needs a root key", path);
+    if (!hash_equal(&key->fleet.hash, &trust->log.fleet.hash))
+        return print_failure("%s belongs to a different fleet than this agent", path);
+    if (authority_log_find_revocation(&trust->log, &id))
+        return print_failure("the root key %s was revoked; use the other one with --root FILE", path);
+    return COMMAND_DONE;
+}
+
+int key_root_open(const struct command_line *line, const struct trust *trust, struct key_root *ret_root)
+{
+    const char *chosen = command_line_find(line, "root");
+    AUTO_FREE char *path = chosen ? base_copy_text(chosen) : keystore_path(trust->keys, KEYSTORE_ROOT_FILE);
+    struct authority_log_head head = authority_log_get_head(&trust->log);
+    int status = COMMAND_FAILED;
+    *ret_root = (struct key_root){.number = head.number, .previous = head.id.hash};
+    if (!chosen && access(path, F_OK))
+        print_failure("no root key in %s: run this where it is kept, or give --root FILE", trust->keys);
+    else
+        status = keystore_load(path, &ret_root->key);
+    if (status == COMMAND_DONE)
+        status = check_root(trust, path, &ret_root->key);
+    if (status != COMMAND_DONE)
+        key_root_close(ret_root);
+    return status;
+}
+
+void key_root_close(struct key_root *root)
+{
+    sodium_memzero(root, sizeof *root);
+}
+
+void key_root_sign(struct key_root *root, struct authority_entry *entry, struct buffer *out)
+{
+    struct envelope_signer signer = keystore_signer(&root->key);
+    CLEANUP(buffer_deinit) struct buffer body = {0};
+    entry->number = ++root->number;
+    entry->previous = root->previous;
+    authority_entry_encode(entry, &body);
+    root->previous = envelope_sign(&signer, ENVELOPE_AUTHORITY, buffer_view(&body), out).hash;
+    sodium_memzero(&signer, sizeof signer);
+}
+
+int commands_key(const struct command_line *line)
+{
+    static const struct {
+        const char *name;
+        int (*run)(const struct command_line *line);
+    } KINDS[] = {{"list", list}, {"request", key_request}, {"grant", key_grant}, {"revoke", key_revoke}};
+    const char *what = command_line_argument(line, 0);
+    bool has_argument = command_line_argument(line, 1) != NULL;
+    for (size_t i = 0; i < COUNT_OF(KINDS); i++) {
+        if (strcmp(what, KINDS[i].name) != 0)
+            continue;
+        if (has_argument != (i > 0))
+            return print_usage(
+                i ? "missing argument; usage: katydid key request NAME, key grant FILE|NAME, key revoke NAME"
+                  : "too many arguments; usage: katydid key list");
+        return KINDS[i].run(line);
+    }
+    return print_usage("`key %.40s` is unknown; expected key list, request, grant or revoke", what);
+}

@@ -1,0 +1,38 @@
+// key.h - the `key` command: manages operator keys and their permissions, which the root key records in the
+// authority log.
+//
+// A user generates a key on the machine where it will be used (`request`), and the holder of the root key
+// registers the public key (`grant`), so private keys are never transferred. `revoke` invalidates a key.
+#ifndef NODE_CLI_COMMANDS_FLEET_KEY_H
+#define NODE_CLI_COMMANDS_FLEET_KEY_H
+
+#include "node/cli/keys/keystore.h"
+#include "node/cli/client/trust.h"
+#include "node/cli/command_line.h"
+
+// Each function runs one `key` subcommand and returns a command_status.
+int key_request(const struct command_line *line); // key_grant.c
+int key_grant(const struct command_line *line);   // key_grant.c
+int key_revoke(const struct command_line *line);  // key_revoke.c
+
+// Finds an operator by name or id prefix, preferring one that is not revoked. Returns NULL if there is no
+// match.
+const struct authority_log_operator *key_find_operator(const struct trust *trust, const char *text);
+
+// A loaded root key, used to sign entries that extend the verified authority log.
+struct key_root {
+    struct keystore_key key;
+    uint64_t number; // number of the last entry, including entries signed here
+    struct hash previous;
+};
+
+// Loads the root key from --root FILE, or else from root.key in the user's key directory. Prints errors to
+// stderr and returns a command_status.
+int key_root_open(const struct command_line *line, const struct trust *trust,
+                  struct key_root *ret_root) WARN_UNUSED;
+void key_root_close(struct key_root *root); // wipes the key; safe on a zeroed struct
+
+// Chains `entry` to the previous entry, signs it and appends the envelope to `out`.
+void key_root_sign(struct key_root *root, struct authority_entry *entry, struct buffer *out);
+
+#endif

@@ -1,0 +1,324 @@
+// `key request` and `key grant`: add an operator, or change an operator's permissions and expiry.
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "node/cli/options/option.h"
+#include "node/cli/keys/passphrase.h"
+#include "node/cli/client/location.h"
+#include "node/cli/client/session.h"
+#include "node/cli/commands/fleet/key.h"
+#include "node/cli/output/json_output.h"
+#include "node/cli/output/print.h"
+#include "node/os/clock.h"
+#include "proto/base/ids.h"
+#include "proto/base/name.h"
+
+// ---- the request ----
+
+enum { KEY_REQUEST_ROOM = 320 };
+
+// The request that a new operator gives to the holder of the root key. It is one line and contains no
+// secrets:
+//
+//   katydid-request-1 NAME FLEET KEY CHECK
+//
+// FLEET and KEY are 64 hex digits. CHECK is a truncated hash of the other fields and catches copying errors.
+// To detect tampering, the two users compare the key id that both commands print.
+struct key_request {
+    char name[NAME_ROOM];
+    struct fleet_id fleet;
+    struct public_key key;
+};
+
+#define WORD "katydid-request-1"
+
+static struct print_text checksum_of(const struct key_request *request)
+{
+    struct hasher hasher;
+    hasher_start(&hasher, WORD);
+    hasher_add_text(&hasher, request->name);
+    hasher_add(&hasher, request->fleet.hash.b, HASH_SIZE);
+    hasher_add(&hasher, request->key.b, PUBLIC_KEY_SIZE);
+    struct hash hash = hasher_finish(&hasher);
+    return print_hex(&hash, 4);
+}
+
+static void key_request_print(const struct key_request *request, char ret_text[KEY_REQUEST_ROOM])
+{
+    snprintf(ret_text, KEY_REQUEST_ROOM, "%s %s %.64s %.64s %.8s", WORD, request->name,
+             print_hex(&request->fleet, HASH_SIZE).text, print_hex(&request->key, PUBLIC_KEY_SIZE).text,
+             checksum_of(request).text);
+}
+
+// Parses a request line. Returns false if it is malformed or incomplete.
+static bool key_request_parse(const char *text, struct key_request *ret_request)
+{
+    char word[20], name[NAME_ROOM + 1], fleet[2 * HASH_SIZE + 1], key[2 * PUBLIC_KEY_SIZE + 1], check[9];
+    struct key_request request = {.name = ""};
+    if (sscanf(text, "%19s %64s %64s %64s %8s", word, name, fleet, key, check) != 5 ||
+        strcmp(word, WORD) != 0 || !name_is_valid(bytes_of_text(name)) ||
+        !hex_decode(fleet, request.fleet.hash.b, HASH_SIZE) ||
+        !hex_decode(key, request.key.b, PUBLIC_KEY_SIZE))
+        return false;
+    memcpy(request.name, name, strlen(name) + 1);
+    if (strcmp(check, checksum_of(&request).text) != 0)
+        return false;
+    *ret_request = request;
+    return true;
+}
+
+static int load_fleet(const struct command_line *line, struct fleet_id *ret_fleet)
+{
+    struct pin pin;
+    AUTO_FREE char *directory = place_agent(line);
+    int status = trust_load_pin(directory, &pin);
+    if (status == COMMAND_DONE)
+        *ret_fleet = pin.fleet;
+    else
+        print_notice("a key belongs to one fleet: run this on one of its nodes, or select a node with --dir");
+    return status;
+}
+
+// Saves the new key to --out, or else to the user's key directory, where commands look for it.
+static int save_key(const struct command_line *line, const struct keystore_key *key, char **ret_path)
+{
+    const char *out = command_line_find(line, "out");
+    char *passphrase = NULL, *keys = place_keys(line, &key->fleet);
+    int status = out ? COMMAND_DONE : keystore_prepare(keys);
+    *ret_path = out ? base_copy_text(out) : keystore_path(keys, KEYSTORE_OPERATOR_FILE);
+    if (status == COMMAND_DONE && command_line_has(line, "passphrase"))
+        status = passphrase_ask("the key", true, &passphrase);
+    if (status == COMMAND_DONE)
+        status = keystore_save(*ret_path, key, passphrase);
+    passphrase_wipe(passphrase);
+    free(keys);
+    return status;
+}
+
+static void print_request(const struct command_line *line, const struct keystore_key *key, const char *path)
+{
+    struct key_request request = {.fleet = key->fleet, .key = key->public_key};
+    const struct node_id id = node_id_of(&key->public_key);
+    const struct print_text hex = print_hex(&id, sizeof id);
+    char text[KEY_REQUEST_ROOM];
+    memcpy(request.name, key->name, sizeof request.name);
+    key_request_print(&request, text);
+    if (command_line_has(line, "json")) {
+        document_print(json_pack("{s:s, s:s, s:s, s:o}", "name", key->name, "id", hex.text, "request", text,
+                                 "file", document_text(path)));
+        return;
+    }
+    print_line("%s", text);
+    print_notice("your key %.8s is saved in %s; send the line above, which is not secret, to the holder of "
+                 "the root key, who runs `katydid key grant FILE` and should also see %.8s",
+                 hex.text, path, hex.text);
+}
+
+int key_request(const struct command_line *line)
+{
+    const char *name = command_line_argument(line, 1);
+    CLEANUP(keystore_wipe) struct keystore_key key = {0};
+    AUTO_FREE char *path = NULL;
+    if (!name_is_valid(bytes_of_text(name)))
+        return print_usage("`%.80s` is not a valid operator name", name);
+    keystore_generate(KEYSTORE_OPERATOR, name, &key);
+    RETURN_IF_ERROR(load_fleet(line, &key.fleet));
+    RETURN_IF_ERROR(save_key(line, &key, &path));
+    print_request(line, &key, path);
+    return COMMAND_DONE;
+}
+
+// ---- grant: selecting the operator ----
+
+struct granting {
+    struct session session;
+    struct arena arena; // backs the scope's lists
+    struct authority_entry entry;
+    const struct authority_log_grant *before; // the operator's current grant, or NULL for a new operator
+};
+
+static int read_request(const char *path, struct key_request *ret_request)
+{
+    char text[KEY_REQUEST_ROOM + 2] = "";
+    bool is_stdin = strcmp(path, "-") == 0;
+    FILE *file = is_stdin ? stdin : fopen(path, "re");
+    if (!file)
+        return print_failure("%s: %s", path, strerror(errno));
+    bool is_read = fgets(text, sizeof text, file) && key_request_parse(text, ret_request);
+    if (!is_stdin)
+        fclose(file);
+    return is_read
+               ? COMMAND_DONE
+               : print_failure("%s: not a complete key request; `katydid key request NAME` prints one", path);
+}
+
+static int use_request(struct granting *granting, const char *path)
+{
+    struct key_request request;
+    const struct trust *trust = &granting->session.trust;
+    RETURN_IF_ERROR(read_request(path, &request));
+    if (!hash_equal(&request.fleet.hash, &trust->log.fleet.hash))
+        return print_failure("%s is a request for another fleet", path);
+    const struct authority_log_operator *same = key_find_operator(trust, request.name);
+    if (same && !same->is_revoked && memcmp(&same->key, &request.key, sizeof same->key) != 0)
+        return print_failure(
+            "operator %s already exists; revoke the old key first, or use another name in the request",
+            request.name);
+    memcpy(granting->entry.operator_.name, request.name, NAME_ROOM);
+    granting->entry.operator_.key = request.key;
+    return COMMAND_DONE;
+}
+
+static int use_operator(struct granting *granting, const char *name)
+{
+    const struct authority_log_operator *operator_ = key_find_operator(&granting->session.trust, name);
+    if (!operator_)
+        return print_status(COMMAND_NOT_FOUND,
+                            "%s: no such file, and no operator of that name; `katydid key list` shows them",
+                            name);
+    memcpy(granting->entry.operator_.name, operator_->name, strlen(operator_->name) + 1);
+    granting->entry.operator_.key = operator_->key;
+    return COMMAND_DONE;
+}
+
+static int select_operator(const struct command_line *line, struct granting *granting)
+{
+    const char *target = command_line_argument(line, 1);
+    bool is_request = strcmp(target, "-") == 0 || access(target, F_OK) == 0;
+    RETURN_IF_ERROR(is_request ? use_request(granting, target) : use_operator(granting, target));
+    const struct node_id id = node_id_of(&granting->entry.operator_.key);
+    const struct authority_log_operator *known =
+        authority_log_find_operator(&granting->session.trust.log, &id);
+    if (known && known->is_revoked)
+        return print_failure("the key of %s was permanently revoked; create a new one with `katydid key "
+                             "request %s` on their machine",
+                             known->name, known->name);
+    granting->before = known ? &known->grants[known->grant_count - 1] : NULL;
+    return COMMAND_DONE;
+}
+
+// ---- grant: scope and expiry ----
+
+struct words {
+    const char *const *items;
+    size_t count;
+};
+
+// Reads the values of a repeatable option into `words`. If the option is absent, keeps the existing values or
+// defaults to "*".
+static int read_words(const struct command_line *line, const char *option, struct arena *arena,
+                      struct words *words)
+{
+    static const char *const ALL[] = {"*"};
+    size_t count = 0;
+    while (command_line_find_nth(line, option, count))
+        count++;
+    if (count > LIMIT_SCOPE_COUNT_MAX)
+        return print_usage("--%s: at most %d", option, LIMIT_SCOPE_COUNT_MAX);
+    if (!count && !words->items)
+        *words = (struct words){ALL, 1};
+    if (!count)
+        return COMMAND_DONE;
+    arena->ceiling = SIZE_MAX;
+    const char **items = arena_alloc(arena, count, sizeof *items);
+    for (size_t i = 0; i < count; i++) {
+        items[i] = command_line_find_nth(line, option, i);
+        if (strcmp(items[i], "*") != 0 && !name_is_valid(bytes_of_text(items[i])))
+            return print_usage("--%s `%.80s` is not a valid name", option, items[i]);
+    }
+    *words = (struct words){items, count};
+    return COMMAND_DONE;
+}
+
+static int check_actions(const struct words *actions)
+{
+    static const char *const KNOWN[] = {"*", "define", "pause", "trigger", "invite"};
+    for (size_t i = 0; i < actions->count; i++) {
+        bool is_known = false;
+        for (size_t k = 0; k < COUNT_OF(KNOWN); k++)
+            is_known = is_known || strcmp(actions->items[i], KNOWN[k]) == 0;
+        if (!is_known)
+            return print_usage("--action `%.80s`: expected define, pause, trigger or invite",
+                               actions->items[i]);
+    }
+    return COMMAND_DONE;
+}
+
+static int read_expires(const struct command_line *line, int64_t *ret_ms)
+{
+    const char *text = command_line_find(line, "expires");
+    if (!text || strcmp(text, "never") != 0)
+        return option_future(line, "expires", ret_ms);
+    *ret_ms = 0;
+    return COMMAND_DONE;
+}
+
+static int read_scope(const struct command_line *line, struct granting *granting)
+{
+    struct scope *scope = &granting->entry.operator_.scope;
+    if (granting->before) {
+        *scope = granting->before->scope;
+        granting->entry.operator_.not_after_ms = granting->before->not_after_ms;
+        granting->entry.operator_.granted_ms = granting->before->granted_ms;
+    }
+    if (command_line_has(line, "expires"))
+        granting->entry.operator_.granted_ms = clock_wall_ms();
+    struct words namespaces = {scope->namespaces, scope->namespace_count},
+                 actions = {scope->actions, scope->action_count}, users = {scope->users, scope->user_count};
+    RETURN_IF_ERROR(read_words(line, "namespace", &granting->arena, &namespaces));
+    RETURN_IF_ERROR(read_words(line, "action", &granting->arena, &actions));
+    RETURN_IF_ERROR(check_actions(&actions));
+    RETURN_IF_ERROR(read_words(line, "user", &granting->arena, &users));
+    *scope = (struct scope){namespaces.items, namespaces.count, scope->labels, actions.items,
+                            actions.count,    users.items,      users.count};
+    RETURN_IF_ERROR(option_labels(line, &granting->arena, &scope->labels));
+    return read_expires(line, &granting->entry.operator_.not_after_ms);
+}
+
+// ---- grant: signing and output ----
+
+static void print_granted(const struct command_line *line, const struct granting *granting)
+{
+    const char *name = granting->entry.operator_.name;
+    const struct node_id id = node_id_of(&granting->entry.operator_.key);
+    const struct print_text hex = print_hex(&id, sizeof id);
+    int64_t end_ms = granting->entry.operator_.not_after_ms;
+    if (command_line_has(line, "json")) {
+        document_print(json_pack("{s:s, s:s, s:o, s:o}", "name", name, "id", hex.text, "number",
+                                 document_number(granting->entry.number), "expires", document_time(end_ms)));
+        return;
+    }
+    if (granting->before)
+        print_line("operator %s (%.8s): changed; `katydid key list` shows it", name, hex.text);
+    else
+        print_line("operator %s (%.8s) may sign now; nothing has to be sent back. Ask them for the id that "
+                   "`key request` showed: it must be %.8s",
+                   name, hex.text, hex.text);
+    if (end_ms)
+        print_line("the key expires %s; jobs signed only by %s stop then, unless another operator adopts "
+                   "them with `katydid key revoke %s --adopt`",
+                   print_relative(end_ms, clock_wall_ms()).text, name, name);
+}
+
+static void granting_close(struct granting *granting)
+{
+    session_close(&granting->session);
+    arena_deinit(&granting->arena);
+}
+
+int key_grant(const struct command_line *line)
+{
+    CLEANUP(granting_close) struct granting granting = {.entry.change = AUTHORITY_OPERATOR};
+    CLEANUP(key_root_close) struct key_root root = {0};
+    RETURN_IF_ERROR(session_open(line, &granting.session));
+    RETURN_IF_ERROR(select_operator(line, &granting));
+    RETURN_IF_ERROR(read_scope(line, &granting));
+    RETURN_IF_ERROR(key_root_open(line, &granting.session.trust, &root));
+    key_root_sign(&root, &granting.entry, session_add(&granting.session));
+    RETURN_IF_ERROR(session_put(&granting.session));
+    print_granted(line, &granting);
+    return COMMAND_DONE;
+}

@@ -1,0 +1,264 @@
+// key_revoke.c - `key revoke`: invalidates an operator's key. With --adopt, first re-signs that operator's
+// jobs with the caller's key.
+#include <stdlib.h>
+#include <string.h>
+
+#include "crdt/scope.h"
+#include "node/cli/client/job_view.h"
+#include "node/cli/client/session.h"
+#include "node/cli/commands/fleet/key.h"
+#include "node/cli/output/json_output.h"
+#include "node/cli/output/print.h"
+#include "node/os/clock.h"
+#include "proto/base/typo.h"
+
+// ---- records that stay valid ----
+
+// The records of a revoked key that stay valid. The revocation entry lists those that the agent currently
+// holds; anything else signed by the key is void, whatever its timestamp. This keeps jobs from reverting to
+// older versions and keeps deleted or paused jobs from restarting. Run requests, events and unused invites
+// are not listed.
+struct revocation {
+    struct record_prefix *keep; // owned
+    size_t keep_count, keep_capacity;
+    size_t stop_count; // number of deletions, pauses and resumes in `keep`
+    json_t *machines;  // owned: names of the nodes that this key admitted
+};
+
+static void add_machine(struct revocation *revocation, struct bytes body)
+{
+    CLEANUP(arena_deinit) struct arena arena = {0};
+    struct admission admission;
+    if (admission_decode(body, &arena, &admission) == 0)
+        json_array_append_new(revocation->machines, document_text(admission.name));
+}
+
+// Adds a record (its id followed by its envelope) to the keep list. Returns false if it is malformed. The
+// record is not verified: a malicious agent could equally withhold or replay the records themselves, and none
+// of them starts a run.
+static bool keep_record(struct revocation *revocation, struct bytes record)
+{
+    struct envelope envelope;
+    if (record.size < HASH_SIZE ||
+        envelope_parse(bytes_of(record.data + HASH_SIZE, record.size - HASH_SIZE), &envelope))
+        return false;
+    struct record_prefix *kept = APPEND(revocation->keep, revocation->keep_count, revocation->keep_capacity);
+    memcpy(kept->b, record.data, sizeof kept->b);
+    if (envelope.kind == ENVELOPE_ADMISSION)
+        add_machine(revocation, envelope.body);
+    revocation->stop_count += envelope.kind == ENVELOPE_PAUSE || envelope.kind == ENVELOPE_DELETE;
+    return true;
+}
+
+// Fetches from the agent the records signed by key `id` that are currently in effect.
+static int revocation_gather(struct client *client, const struct node_id *id, struct revocation *revocation)
+{
+    struct control_reply reply;
+    const struct print_text hex = print_hex(id, sizeof *id);
+    bool is_readable = true;
+    client_send(client, &(struct control_request){.kind = CONTROL_SIGNED, .run = hex.text});
+    while (client_next(client, CONTROL_REPLY_RECORD, &reply))
+        is_readable = keep_record(revocation, reply.is.record) && is_readable;
+    int status = client_end(client);
+    return status == COMMAND_DONE && !is_readable
+               ? print_failure("cannot parse the agent's reply; check that the agent and this command are "
+                               "the same version")
+               : status;
+}
+
+static int revocation_put(const struct revocation *revocation, const struct public_key *key,
+                          struct key_root *root, struct session *session)
+{
+    size_t count =
+        MAX_OF((revocation->keep_count + LIMIT_KEEP_COUNT_MAX - 1) / LIMIT_KEEP_COUNT_MAX, (size_t)1);
+    for (size_t i = 0; i < count; i++) {
+        size_t named = i * LIMIT_KEEP_COUNT_MAX, left = revocation->keep_count - named;
+        struct authority_entry entry = {.change = AUTHORITY_REVOKE,
+                                        .revoke = {.key = *key,
+                                                   .stamp = stamp_of_wall_ms(clock_wall_ms()),
+                                                   .keep = revocation->keep ? revocation->keep + named : NULL,
+                                                   .keep_count = MIN_OF(left, (size_t)LIMIT_KEEP_COUNT_MAX),
+                                                   .more = i + 1 < count}};
+        key_root_sign(root, &entry, session_add(session));
+    }
+    return session_put(session);
+}
+
+// ---- selecting the key ----
+
+struct revoking {
+    struct session session;
+    struct key_root root;
+    struct node_id id;
+    struct public_key key;
+    char name[NAME_ROOM];
+    bool is_root;    // the key is a root key, not an operator key
+    bool is_revoked; // the key was already revoked
+    bool adopts;
+    json_t *jobs; // names of the jobs whose current definition this key signed
+    struct revocation revocation;
+};
+
+#define ROOT_NAME "root-key"
+
+// Selects for revocation the root key other than the one that signs the revocation.
+static int select_root(struct revoking *revoking)
+{
+    const struct genesis *genesis = &revoking->session.trust.log.genesis;
+    for (size_t i = 0; i < genesis->root_key_count; i++) {
+        const struct public_key *key = &genesis->root_keys[i];
+        if (memcmp(key, &revoking->root.key.public_key, sizeof *key) == 0)
+            continue;
+        revoking->key = *key;
+        revoking->id = node_id_of(key);
+        revoking->is_root = true;
+        revoking->is_revoked =
+            authority_log_find_revocation(&revoking->session.trust.log, &revoking->id) != NULL;
+        strcpy(revoking->name, ROOT_NAME);
+        return COMMAND_DONE;
+    }
+    return print_failure("this fleet has only one root key, and it cannot revoke itself");
+}
+
+static int refuse_unknown(const struct authority_log *log, const char *name)
+{
+    struct typo typo = {.typed = name};
+    for (size_t i = 0; i < log->operator_count; i++)
+        typo_offer(&typo, log->operators[i].name);
+    return print_status(COMMAND_NOT_FOUND, "no operator %s; %s", name,
+                        typo_hint(&typo, "`katydid key list` shows them").text);
+}
+
+static int select_key(const struct command_line *line, struct revoking *revoking)
+{
+    const char *name = command_line_argument(line, 1);
+    const struct authority_log_operator *operator_ = key_find_operator(&revoking->session.trust, name);
+    if (!operator_ && strcmp(name, ROOT_NAME) == 0) {
+        RETURN_IF_ERROR(key_root_open(line, &revoking->session.trust, &revoking->root));
+        return select_root(revoking);
+    }
+    if (!operator_)
+        return refuse_unknown(&revoking->session.trust.log, name);
+    revoking->id = operator_->id;
+    revoking->key = operator_->key;
+    revoking->is_revoked = operator_->is_revoked;
+    memcpy(revoking->name, operator_->name, strlen(operator_->name) + 1);
+    return COMMAND_DONE;
+}
+
+// ---- the operator's jobs ----
+
+static int adopt(struct revoking *revoking, const struct job_view *view)
+{
+    struct signer *signer = &revoking->session.signer;
+    struct definition definition = view->signed_.definition;
+    struct job_change_base base;
+    RETURN_IF_ERROR(sign_check(signer, SCOPE_DEFINE, definition.namespace_name, definition.user));
+    job_view_base(&revoking->session.trust, view, &base);
+    job_change_set_next(&definition, &base, sign_stamp(signer));
+    sign_definition(signer, &definition, session_add(&revoking->session));
+    return COMMAND_DONE;
+}
+
+static int visit_job(void *context, const struct job_view *view)
+{
+    struct revoking *revoking = context;
+    if (!node_id_equal(&view->signed_.signer_id, &revoking->id))
+        return COMMAND_DONE;
+    json_array_append_new(revoking->jobs, document_text(name_short_job(view->job)));
+    return revoking->adopts ? adopt(revoking, view) : COMMAND_DONE;
+}
+
+// Lists the jobs signed by the key and, with --adopt, re-signs them. Runs before the revocation so that no
+// job is suspended in between.
+static int collect_jobs(const struct command_line *line, struct revoking *revoking)
+{
+    struct session *session = &revoking->session;
+    if (revoking->adopts)
+        RETURN_IF_ERROR(sign_open(line, &session->client, &session->trust, &session->signer));
+    if (revoking->adopts && node_id_equal(&session->signer.operator_->id, &revoking->id))
+        return print_failure("--adopt signs with your own key, which is the one being revoked; choose "
+                             "another with --operator FILE");
+    RETURN_IF_ERROR(job_view_each(&session->client, &session->trust, visit_job, revoking));
+    return session_put(session);
+}
+
+// ---- output ----
+
+static void print_names(const char *title, const json_t *names, const char *after)
+{
+    CLEANUP(buffer_deinit) struct buffer text = {0};
+    for (size_t i = 0; i < json_array_size(names); i++)
+        buffer_add_format(&text, "%s%s", i ? ", " : "", json_string_value(json_array_get(names, i)));
+    buffer_add_u8(&text, 0);
+    if (json_array_size(names))
+        print_line("%-9s %s%s", title, (const char *)text.data, after);
+}
+
+static bool has_others(const struct revoking *revoking)
+{
+    const struct authority_log *log = &revoking->session.trust.log;
+    for (size_t i = 0; i < log->operator_count; i++)
+        if (!log->operators[i].is_revoked && !node_id_equal(&log->operators[i].id, &revoking->id))
+            return true;
+    return false;
+}
+
+static void print_revoked(const struct command_line *line, const struct revoking *revoking)
+{
+    json_t *machines = revoking->revocation.machines;
+    const struct print_text id = print_hex(&revoking->id, sizeof revoking->id);
+    if (command_line_has(line, "json")) {
+        document_print(json_pack("{s:s, s:s, s:O, s:b, s:O}", "name", revoking->name, "id", id.text, "jobs",
+                                 revoking->jobs, "adopted", revoking->adopts, "machines", machines));
+        return;
+    }
+    print_line("the key of %s (%.8s) is revoked: its signatures are no longer accepted, whatever their date",
+               revoking->name, id.text);
+    if (revoking->adopts)
+        print_names("adopted", revoking->jobs, ": now signed by you, and they keep running");
+    else
+        print_names("stopped", revoking->jobs, "");
+    if (!revoking->adopts && json_array_size(revoking->jobs))
+        print_line("          read one with `katydid show JOB`; `katydid key revoke %.8s --adopt` re-signs "
+                   "them all with your key, so they run again",
+                   id.text);
+    print_names("admitted", machines, ": they remain in the fleet; see `katydid members`");
+    if (revoking->revocation.stop_count)
+        print_line("kept      its existing pauses, resumes and deletions");
+    if (!has_others(revoking))
+        print_notice("no operator is left: create a key with `katydid key request NAME --out FILE`, "
+                     "authorize it with `katydid key grant`, and sign with `--operator FILE`");
+}
+
+static int revoke(const struct command_line *line, struct revoking *revoking)
+{
+    struct session *session = &revoking->session;
+    revoking->adopts = command_line_has(line, "adopt");
+    RETURN_IF_ERROR(session_open(line, session));
+    RETURN_IF_ERROR(select_key(line, revoking));
+    if (revoking->is_revoked && !revoking->adopts)
+        return print_failure("the key of %s is already revoked", revoking->name);
+    if (!revoking->is_revoked && !revoking->is_root)
+        RETURN_IF_ERROR(key_root_open(line, &session->trust, &revoking->root));
+    if (!revoking->is_root)
+        RETURN_IF_ERROR(collect_jobs(line, revoking));
+    if (!revoking->is_revoked)
+        RETURN_IF_ERROR(revocation_gather(&session->client, &revoking->id, &revoking->revocation));
+    if (!revoking->is_revoked)
+        RETURN_IF_ERROR(revocation_put(&revoking->revocation, &revoking->key, &revoking->root, session));
+    print_revoked(line, revoking);
+    return COMMAND_DONE;
+}
+
+int key_revoke(const struct command_line *line)
+{
+    struct revoking revoking = {.jobs = json_array(), .revocation.machines = json_array()};
+    int status = revoke(line, &revoking);
+    json_decref(revoking.jobs);
+    json_decref(revoking.revocation.machines);
+    free(revoking.revocation.keep);
+    key_root_close(&revoking.root);
+    session_close(&revoking.session);
+    return status;
+}

@@ -1,0 +1,117 @@
+// the `label` command: changes a node's labels and reports which jobs gain or lose that node.
+#include <string.h>
+
+#include "node/cli/client/nodes.h"
+#include "node/cli/commands.h"
+#include "node/cli/output/json_output.h"
+#include "node/cli/output/print.h"
+
+struct labelling {
+    struct label items[2 * LIMIT_LABEL_COUNT_MAX];
+    size_t count;
+};
+
+static struct label *find_label(struct labelling *labelling, const char *key)
+{
+    for (size_t i = 0; i < labelling->count; i++)
+        if (strcmp(labelling->items[i].key, key) == 0)
+            return &labelling->items[i];
+    return NULL;
+}
+
+static int drop_label(struct labelling *labelling, const struct directory_node *node, const char *key)
+{
+    struct label *label = find_label(labelling, key);
+    if (!label)
+        return print_failure("%s has no label %s", node->name, key);
+    *label = labelling->items[--labelling->count];
+    return COMMAND_DONE;
+}
+
+// Applies one argument: KEY=VALUE sets a label and KEY- removes it.
+static int change_label(struct labelling *labelling, const struct directory_node *node, const char *text)
+{
+    struct label changed = {"", ""};
+    const char *equals = strchr(text, '=');
+    size_t size = equals ? (size_t)(equals - text) : strlen(text) - (*text != '\0');
+    bool is_drop = !equals && size && text[size] == '-';
+    if ((!equals && !is_drop) || !name_is_valid(bytes_of(text, size)) ||
+        (equals && !name_is_text(bytes_of_text(equals + 1), LIMIT_LABEL_VALUE_SIZE_MAX)))
+        return print_usage("%s: expected NAME=VALUE, or NAME- to remove a label", text);
+    memcpy(changed.key, text, size);
+    if (is_drop)
+        return drop_label(labelling, node, changed.key);
+    memcpy(changed.value, equals + 1, strlen(equals + 1));
+    struct label *label = find_label(labelling, changed.key);
+    if (!label)
+        label = &labelling->items[labelling->count++];
+    *label = changed;
+    return COMMAND_DONE;
+}
+
+static int change_all(const struct command_line *line, const struct directory_node *node,
+                      struct labelling *labelling)
+{
+    for (size_t i = 0; i < node->labels.count; i++)
+        labelling->items[labelling->count++] = node->labels.items[i];
+    for (size_t i = 1; command_line_argument(line, i); i++)
+        RETURN_IF_ERROR(change_label(labelling, node, command_line_argument(line, i)));
+    if (labelling->count > LIMIT_LABEL_COUNT_MAX)
+        return print_failure("%s would have %zu labels; the limit is %d", node->name, labelling->count,
+                             LIMIT_LABEL_COUNT_MAX);
+    return COMMAND_DONE;
+}
+
+static void print_labels(const struct command_line *line, const char *name, const struct labels *labels)
+{
+    if (command_line_has(line, "json")) {
+        document_print(
+            json_pack("{s:o, s:o}", "node", document_text(name), "labels", document_labels(labels)));
+        return;
+    }
+    print_line("%s has %s", name, labels->count ? "these labels now:" : "no labels now");
+    for (size_t i = 0; i < labels->count; i++)
+        print_line("  %s=%s", labels->items[i].key, labels->items[i].value);
+}
+
+struct relabel { // a node and its new labels
+    const struct directory_node *node;
+    const struct labels *after;
+};
+
+static int report_job(void *context, const struct job_view *view)
+{
+    const struct relabel *relabel = context;
+    const struct definition *definition = &view->signed_.definition;
+    bool is_in = labels_cover(relabel->after, &definition->where);
+    if (is_in != labels_cover(&relabel->node->labels, &definition->where) &&
+        definition_allows_name(definition, relabel->node->name))
+        print_notice("%s may %s", name_short_job(view->job), is_in ? "run there now" : "no longer run there");
+    return COMMAND_DONE;
+}
+
+static int label(const struct command_line *line, struct session *session)
+{
+    const struct directory_node *node;
+    struct labelling labelling = {.count = 0};
+    RETURN_IF_ERROR(nodes_find(session, command_line_argument(line, 0), &node));
+    if (node->is_revoked)
+        return print_failure("%s was expelled", node->name);
+    RETURN_IF_ERROR(nodes_check_scope(session, &node->labels));
+    RETURN_IF_ERROR(change_all(line, node, &labelling));
+    struct labels labels = {labelling.items, labelling.count};
+    RETURN_IF_ERROR(nodes_check_scope(session, &labels));
+    struct node_record record = nodes_record(session, node);
+    record.labels = labels;
+    nodes_sign(session, &record, session_add(session));
+    RETURN_IF_ERROR(session_put(session));
+    print_labels(line, node->name, &labels);
+    return job_view_each(&session->client, &session->trust, report_job, &(struct relabel){node, &labels});
+}
+
+int commands_label(const struct command_line *line)
+{
+    CLEANUP(session_close) struct session session = {0};
+    RETURN_IF_ERROR(nodes_open(line, &session));
+    return label(line, &session);
+}

@@ -1,0 +1,280 @@
+// the `drain` and `leave` commands: hand this node's jobs over to other nodes, temporarily or permanently.
+#include "node/cli/commands/fleet/leave.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <poll.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "node/cli/client/client.h"
+#include "node/cli/client/location.h"
+#include "node/cli/commands.h"
+#include "node/cli/commands/fleet/service.h"
+#include "node/cli/output/json_output.h"
+#include "node/cli/output/print.h"
+#include "node/os/clock.h"
+#include "node/runner/disk/agent_dir.h"
+
+enum {
+    ERASE_WAIT_MS = 30000, // how long to wait for the agent to exit
+    FOLDER_DEPTH_MAX = 16,
+};
+
+// ---- drain ----
+
+static int find_own_name(struct client *client, char ret_name[NAME_ROOM])
+{
+    struct control_reply reply;
+    RETURN_IF_ERROR(client_ask_self(client, &reply));
+    snprintf(ret_name, NAME_ROOM, "%.*s", NAME_ROOM - 1, reply.is.status.node_name);
+    return COMMAND_DONE;
+}
+
+// Returns a JSON object that maps each job's name to its owner.
+static json_t *fetch_owners(struct client *client)
+{
+    struct control_reply reply;
+    json_t *owners = json_object();
+    client_send(client, &(struct control_request){.kind = CONTROL_JOBS});
+    while (client_next(client, CONTROL_REPLY_JOB, &reply))
+        json_object_set_new(owners, name_short_job(reply.is.job.job), document_text(reply.is.job.owner));
+    return owners;
+}
+
+// Returns a JSON array of the jobs that moved from this node to another.
+static json_t *compare_owners(json_t *before, json_t *after, const char *own_name)
+{
+    json_t *moved = json_array(), *owner;
+    const char *job;
+    json_object_foreach(before, job, owner)
+    {
+        const char *now = json_string_value(json_object_get(after, job));
+        if (strcmp(json_string_value(owner), own_name) == 0 && now && now[0] && strcmp(now, own_name) != 0)
+            json_array_append_new(moved, json_pack("{s:s, s:s}", "job", job, "to", now));
+    }
+    return moved;
+}
+
+static void print_moved(const struct command_line *line, const char *text, json_t *moved)
+{
+    json_t *item;
+    size_t index;
+    if (command_line_has(line, "json")) {
+        document_print(json_pack("{s:b, s:O, s:s}", "drained", !command_line_has(line, "undo"), "moved",
+                                 moved, "text", text));
+        return;
+    }
+    json_array_foreach(moved, index, item)
+    {
+        print_line("%s moved to %s", json_string_value(json_object_get(item, "job")),
+                   json_string_value(json_object_get(item, "to")));
+    }
+    print_line("%s", text);
+}
+
+static int drain(const struct command_line *line, struct client *client)
+{
+    char own_name[NAME_ROOM];
+    RETURN_IF_ERROR(find_own_name(client, own_name));
+    struct control_request request = {
+        .kind = CONTROL_DRAIN, .undo = command_line_has(line, "undo"), .now = command_line_has(line, "now")};
+    json_auto_t *before = fetch_owners(client);
+    client->no_timeout = true; // draining waits for local runs to finish
+    if (client_execute(client, &request) != COMMAND_DONE)
+        return client_end(client);
+    AUTO_FREE char *text = base_copy_text(client->end.text);
+    json_auto_t *after = fetch_owners(client), *moved = compare_owners(before, after, own_name);
+    print_moved(line, text, moved);
+    return COMMAND_DONE;
+}
+
+int commands_drain(const struct command_line *line)
+{
+    CLEANUP(client_close) struct client client = {0};
+    if (command_line_has(line, "undo") && command_line_has(line, "now"))
+        return print_usage("--undo cannot be combined with --now");
+    RETURN_IF_ERROR(client_open(line, &client));
+    return drain(line, &client);
+}
+
+// ---- leave ----
+
+static int remove_folder(int parent, const char *name, int depth);
+
+// Removes a file, a symlink (not its target) or a directory tree. Returns 0 or -errno.
+static int remove_entry(int parent, const char *name, int depth)
+{
+    if (unlinkat(parent, name, 0) == 0 || errno == ENOENT)
+        return 0;
+    if (errno != EISDIR && errno != EPERM)
+        return -errno;
+    return depth < FOLDER_DEPTH_MAX ? remove_folder(parent, name, depth) : -ELOOP;
+}
+
+// Removes a directory tree. Opens each directory by descriptor and never follows symlinks, because the
+// network process owns part of the tree and could swap in a symlink while root is erasing it.
+static int remove_folder(int parent, const char *name, int depth)
+{
+    int error = 0, descriptor = openat(parent, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+    DIR *folder = descriptor < 0 ? NULL : fdopendir(descriptor);
+    if (!folder)
+        return -errno;
+    for (struct dirent *entry; !error && (entry = readdir(folder));)
+        if (strcmp(entry->d_name, ".") != 0 && strcmp(entry->d_name, "..") != 0)
+            error = remove_entry(dirfd(folder), entry->d_name, depth + 1);
+    closedir(folder);
+    return !error && unlinkat(parent, name, AT_REMOVEDIR) != 0 ? -errno : error;
+}
+
+// Erases a data directory. Removes only entries that an agent creates, so a wrong --dir destroys nothing
+// else.
+static int erase(const char *directory)
+{
+    static const char *const PARTS[] = {"net", "runner", "control", "pin", "lock"};
+    int descriptor = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC), error = descriptor < 0 ? -errno : 0;
+    for (size_t i = 0; i < COUNT_OF(PARTS) && !error; i++) {
+        error = remove_entry(descriptor, PARTS[i], 0);
+        if (error)
+            print_notice("%s/%s: %s", directory, PARTS[i], strerror(-error));
+    }
+    if (descriptor >= 0)
+        close(descriptor);
+    if (error)
+        return print_failure("not everything in %s could be erased", directory);
+    rmdir(directory); // fails harmlessly if other files remain
+    return COMMAND_DONE;
+}
+
+// Waits for the agent to exit and release its lock, checks that it recorded leaving the fleet, and erases the
+// directory if `is_erased`.
+static int wait_for_exit(const char *directory, bool is_erased)
+{
+    uint64_t start_ms = clock_now_ms();
+    for (;;) {
+        struct agent_dir dir;
+        int outcome = agent_dir_open(&dir, directory), status = COMMAND_DONE;
+        bool is_late = clock_now_ms() - start_ms > ERASE_WAIT_MS;
+        if (outcome == 0 && !agent_dir_has_left(&dir))
+            status = print_failure(
+                "the agent died before it recorded leaving; start it and run `katydid leave` again");
+        else if (outcome == 0)
+            status = is_erased ? erase(directory) : COMMAND_DONE;
+        else if (is_erased && (outcome != AGENT_DIR_LOCKED || is_late))
+            status = print_failure("left, but not erased: %s", dir.why);
+        agent_dir_close(&dir);
+        if (outcome != AGENT_DIR_LOCKED || is_late)
+            return status;
+        poll(NULL, 0, 100);
+    }
+}
+
+// Returns true if the node in `directory` has already left its fleet and its agent is not running.
+static bool has_left(const char *directory)
+{
+    struct agent_dir dir;
+    bool is_left = agent_dir_open(&dir, directory) == 0 && agent_dir_has_left(&dir);
+    agent_dir_close(&dir);
+    return is_left;
+}
+
+static int notify_fleet(struct client *client, bool is_erased)
+{
+    int error = agent_dir_request_leave(client->directory);
+    if (error)
+        return print_failure("%s/runner: %s; run this as the agent's user", client->directory,
+                             strerror(-error));
+    client->awaited =
+        "other nodes to copy this node's records; once they are notified, Ctrl-C does not cancel";
+    if (client_execute(client, &(struct control_request){.kind = CONTROL_LEAVE, .erase = is_erased}) !=
+        COMMAND_DONE)
+        agent_dir_cancel_leave(client->directory);
+    return client_end(client);
+}
+
+// Notifies the fleet, stops the agent and records that the node has left. Also erases the directory if
+// `is_erased`. Prints errors to stderr and returns a command_status.
+static int leave(const struct command_line *line, const char *directory, bool is_erased)
+{
+    CLEANUP(client_close) struct client client = {0};
+    bool had_left = has_left(directory);
+    if (had_left && !is_erased)
+        return print_failure("this node has already left its fleet; use --erase to delete its directory");
+    if (!had_left) {
+        RETURN_IF_ERROR(client_open(line, &client));
+        RETURN_IF_ERROR(notify_fleet(&client, is_erased));
+    }
+    return wait_for_exit(directory, is_erased);
+}
+
+// Renames `directory` to DIR.former and returns the new path, or NULL if it cannot be renamed (a mount point,
+// for example).
+static char *move_aside(const char *directory)
+{
+    size_t size = strlen(directory);
+    while (size > 1 && directory[size - 1] == '/')
+        size--;
+    char *former = print_new("%.*s.former", (int)size, directory);
+    if (access(former, F_OK) == 0)
+        (void)!erase(former); // left over from an interrupted command
+    if (rename(directory, former) == 0)
+        return former;
+    free(former);
+    return NULL;
+}
+
+bool leave_is_clone(const struct command_line *line, const char *directory, char ret_name[NAME_ROOM])
+{
+    struct agent_dir dir;
+    struct control_reply reply;
+    CLEANUP(client_close) struct client client = {0};
+    bool runs = agent_dir_open(&dir, directory) == AGENT_DIR_LOCKED;
+    agent_dir_close(&dir);
+    bool is_copy = runs && client_open(line, &client) == COMMAND_DONE &&
+                   client_ask_self(&client, &reply) == COMMAND_DONE && reply.is.status.is_clone;
+    if (is_copy)
+        snprintf(ret_name, NAME_ROOM, "%.*s", NAME_ROOM - 1, reply.is.status.node_name);
+    return is_copy;
+}
+
+int leave_clear_dir(const struct command_line *line, const char *directory, char **ret_former)
+{
+    struct agent_dir dir;
+    int outcome = agent_dir_open(&dir, directory), status = COMMAND_DONE;
+    *ret_former = outcome == 0 ? move_aside(directory) : NULL;
+    if (outcome == 0 && !*ret_former)
+        status = erase(directory);
+    agent_dir_close(&dir);
+    return outcome == AGENT_DIR_LOCKED ? leave(line, directory, true) : status;
+}
+
+void leave_finish(const char *directory, const char *former, bool is_taken)
+{
+    if (is_taken) {
+        (void)!erase(former);
+        return;
+    }
+    if (access(directory, F_OK) == 0)
+        (void)!erase(directory);
+    if (rename(former, directory) == 0)
+        print_notice("the previous node in %s is unchanged", directory);
+    else
+        print_notice("the previous node in %s was moved to %s: %s", directory, former, strerror(errno));
+}
+
+int commands_leave(const struct command_line *line)
+{
+    bool is_erased = command_line_has(line, "erase");
+    AUTO_FREE char *directory = place_dir(line);
+    RETURN_IF_ERROR(leave(line, directory, is_erased));
+    service_retire(directory);
+    if (command_line_has(line, "json"))
+        document_print(json_pack("{s:b, s:b}", "left", true, "erased", is_erased));
+    else
+        print_line("left the fleet; this node's agent has stopped%s",
+                   is_erased ? "; its directory is erased" : "");
+    return COMMAND_DONE;
+}

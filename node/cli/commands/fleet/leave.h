@@ -1,0 +1,19 @@
+// leave.h - removes the node in a data directory. Used by `leave`, and by `join --anew` before it creates a
+// new node.
+#ifndef NODE_CLI_COMMANDS_FLEET_LEAVE_H
+#define NODE_CLI_COMMANDS_FLEET_LEAVE_H
+
+#include "node/cli/command_line.h"
+#include "proto/base/name.h"
+
+// Returns true if the agent in `directory` reports that it is a clone, and copies the node's name to
+// `ret_name`.
+bool leave_is_clone(const struct command_line *line, const char *directory, char ret_name[NAME_ROOM]);
+// Clears `directory` for a new node. If its agent is running, the node leaves the fleet and is erased.
+// Otherwise the directory is renamed and *ret_former is set to the new path, which the caller must pass to
+// leave_finish() and free. *ret_former is NULL if nothing was renamed.
+int leave_clear_dir(const struct command_line *line, const char *directory, char **ret_former) WARN_UNUSED;
+// Erases the renamed directory `former` if a new node was created (`is_taken`); otherwise moves it back.
+void leave_finish(const char *directory, const char *former, bool is_taken);
+
+#endif

@@ -1,0 +1,132 @@
+// the `members` and `owner` commands: list the nodes, and a job's owner, as seen by the local agent.
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "node/cli/client/client.h"
+#include "node/cli/client/job_view.h"
+#include "node/cli/commands.h"
+#include "node/cli/output/json_output.h"
+#include "node/cli/output/grid.h"
+#include "node/cli/output/local_time.h"
+#include "node/cli/output/print.h"
+#include "node/os/clock.h"
+#include "node/io/json/reply_json.h"
+
+// A member that went silent within this time of the agent's start counts as never seen
+enum { START_MS = 3000 };
+
+// ---- members ----
+
+static struct print_text describe_problem(const struct control_member *member, uint64_t up_ms)
+{
+    const int64_t now_ms = clock_wall_ms(), heard_ms = (now_ms - (int64_t)member->silent_ms) / 60000 * 60000;
+    bool is_silent = member->state == CONTROL_SUSPECT || member->state == CONTROL_DEAD;
+    if (is_silent && member->silent_ms + START_MS >= up_ms)
+        return print_format("not seen since this agent started");
+    if (is_silent)
+        return print_format("%s since %s", member->state == CONTROL_DEAD ? "offline" : "silent",
+                            local_time_short(zone_file_local().zone, heard_ms, now_ms).text);
+    if (member->state == CONTROL_UNHEARD)
+        return print_format("never seen; is its agent running?");
+    if (member->isolated)
+        return print_format("isolated");
+    if (member->state == CONTROL_ALIVE && !(member->takes_work && member->clock_trusted))
+        return print_format(member->takes_work ? "clock not trusted" : "accepts no work");
+    return (struct print_text){""};
+}
+
+static void add_member(struct grid *grid, const struct control_member *member, uint64_t up_ms)
+{
+    static const enum terminal_colour COLOURS[] = {[CONTROL_ALIVE] = TERMINAL_GREEN,
+                                                   [CONTROL_SUSPECT] = TERMINAL_YELLOW,
+                                                   [CONTROL_DEAD] = TERMINAL_RED,
+                                                   [CONTROL_LEFT] = TERMINAL_DIM,
+                                                   [CONTROL_UNHEARD] = TERMINAL_YELLOW};
+    char labels[512] = "";
+    for (size_t i = 0; i < member->labels.count; i++) {
+        size_t used = strlen(labels);
+        snprintf(labels + used, sizeof labels - used, "%s%s=%s", i ? "," : "", member->labels.items[i].key,
+                 member->labels.items[i].value);
+    }
+    grid_add_format(grid, "%s%s", member->name, member->self ? " *" : "");
+    grid_add_colour(grid, reply_json_member_states[member->state], COLOURS[member->state]);
+    grid_add(grid, member->address[0] ? member->address : "-");
+    grid_add(grid, labels[0] ? labels : "-");
+    grid_add(grid, member->clock_known ? print_duration(member->clock_offset_ms).text : "-");
+    grid_add(grid, member->version[0] ? member->version : "-");
+    grid_add(grid, print_confined(member->confined));
+    grid_add(grid, describe_problem(member, up_ms).text);
+}
+
+static int print_documents(struct client *client)
+{
+    struct control_reply reply;
+    json_auto_t *items = json_array();
+    client_send(client, &(struct control_request){.kind = CONTROL_MEMBERS});
+    while (client_next(client, CONTROL_REPLY_MEMBER, &reply))
+        json_array_append_new(items, reply_json(&reply, NULL));
+    RETURN_IF_ERROR(client_end(client));
+    document_print(json_pack("{s:O}", "items", items));
+    return COMMAND_DONE;
+}
+
+static int print_table(struct client *client, bool is_all)
+{
+    static const char *const HEADINGS[] = {"NAME",   "STATE",    "ADDRESS",   "~LABELS",
+                                           "?CLOCK", "?VERSION", "?CONFINED", ""};
+    struct control_reply reply;
+    CLEANUP(grid_deinit) struct grid grid = {0};
+    RETURN_IF_ERROR(client_ask_self(client, &reply));
+    const uint64_t up_ms = reply.is.status.up_ms;
+    grid_init(&grid, HEADINGS, COUNT_OF(HEADINGS));
+    client_send(client, &(struct control_request){.kind = CONTROL_MEMBERS});
+    while (client_next(client, CONTROL_REPLY_MEMBER, &reply))
+        if (is_all || reply.is.member.state != CONTROL_LEFT)
+            add_member(&grid, &reply.is.member, up_ms);
+    grid_sort(&grid);
+    RETURN_IF_ERROR(client_end(client));
+    grid_print(&grid, stdout);
+    return COMMAND_DONE;
+}
+
+int commands_members(const struct command_line *line)
+{
+    CLEANUP(client_close) struct client client = {0};
+    RETURN_IF_ERROR(client_open(line, &client));
+    return command_line_has(line, "json") ? print_documents(&client)
+                                          : print_table(&client, command_line_has(line, "all"));
+}
+
+// ---- owner ----
+
+static void print_owner(const struct control_owner *owner)
+{
+    char keepers[512] = "";
+    for (size_t i = 0; i < owner->keeper_count; i++) {
+        size_t used = strlen(keepers);
+        snprintf(keepers + used, sizeof keepers - used, "%s%s", i ? ", " : "", owner->keepers[i]);
+    }
+    print_line("%s is owned by %s; its records are stored on %s", name_short_job(owner->job),
+               owner->owner[0] ? owner->owner : "no node", keepers[0] ? keepers : "no node");
+}
+
+int commands_owner(const struct command_line *line)
+{
+    CLEANUP(client_close) struct client client = {0};
+    struct control_reply reply;
+    char name[NAME_JOB_ROOM];
+    const char *without[CONTROL_NAME_COUNT_MAX];
+    struct control_request request = {.kind = CONTROL_OWNER, .job = name, .names = without};
+    RETURN_IF_ERROR(job_view_name(command_line_argument(line, 0), name));
+    while (request.name_count < COUNT_OF(without) &&
+           (without[request.name_count] = command_line_find_nth(line, "without", request.name_count)))
+        request.name_count++;
+    RETURN_IF_ERROR(client_open(line, &client));
+    RETURN_IF_ERROR(client_ask(&client, &request, CONTROL_REPLY_OWNER, &reply));
+    if (command_line_has(line, "json"))
+        document_print(reply_json(&reply, NULL));
+    else
+        print_owner(&reply.is.owner);
+    return COMMAND_DONE;
+}

@@ -1,0 +1,421 @@
+// Restores the original fleet, not a copy: every record is verified and stored as it was signed, so operator
+// keys, revocations and surviving nodes stay valid. A backup holds no private node keys, so an operator key
+// admits this machine as a new node and expels the node whose name it takes.
+#include "node/cli/commands/fleet/restore.h"
+
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "node/cli/keys/backup_archive.h"
+#include "node/cli/setup/node_setup.h"
+#include "node/cli/client/inventory.h"
+#include "node/cli/keys/keystore.h"
+#include "node/cli/client/nodes.h"
+#include "node/cli/options/option.h"
+#include "node/cli/client/location.h"
+#include "node/cli/commands/fleet/service.h"
+#include "node/os/clock.h"
+#include "proto/record/record_batch.h"
+
+struct restoring {
+    const struct command_line *line;
+    const char *path;
+    struct archive archive;
+    struct fleet_id fleet;
+    struct node_id maker;
+    int64_t made_ms;
+    struct session session; // not connected to an agent; holds the authority log, directory and signer
+    struct table table;
+    struct keystore_text key; // operator key from the backup if the user has none here, else ""
+    struct agent_keys node;
+    struct node_id self;
+    char name[NAME_ROOM];
+    bool has_expelled;
+    struct arena arena;    // backs the labels
+    struct buffer cursors; // parcel of signed cursor records
+    struct birth_records records;
+    struct inventory inventory;
+};
+
+static struct bytes find_item(const struct archive *archive, enum archive_kind kind)
+{
+    for (size_t i = 0; i < archive->count; i++)
+        if (archive->items[i].kind == kind)
+            return archive->items[i].bytes;
+    return (struct bytes){0};
+}
+
+// Finds the next record, starting at index *at, whose kind is between `first` and `last`. Returns false at
+// the end.
+static bool next_record(const struct archive *archive, uint8_t first, uint8_t last, size_t *at,
+                        struct bytes *ret_record)
+{
+    while (*at < archive->count) {
+        const struct archive_item *item = &archive->items[(*at)++];
+        if (item->kind == ARCHIVE_RECORD && item->bytes.size && item->bytes.size <= LIMIT_RECORD_SIZE_MAX &&
+            item->bytes.data[0] >= first && item->bytes.data[0] <= last) {
+            *ret_record = item->bytes;
+            return true;
+        }
+    }
+    return false;
+}
+
+// ---- loading and verifying the backup ----
+
+static bool load_head(struct restoring *restoring)
+{
+    struct reader reader = reader_of(find_item(&restoring->archive, ARCHIVE_HEAD));
+    reader_copy(&reader, &restoring->fleet, sizeof restoring->fleet);
+    reader_copy(&reader, &restoring->maker, sizeof restoring->maker);
+    uint64_t made_ms = reader_u64(&reader);
+    restoring->made_ms = (int64_t)MIN_OF(made_ms, (uint64_t)LIMIT_WALL_MS_MAX);
+    return !reader.failed;
+}
+
+static bool load_log(struct restoring *restoring)
+{
+    struct authority_log *log = &restoring->session.trust.log;
+    struct bytes record;
+    uint64_t needed;
+    size_t at = 0;
+    if (!next_record(&restoring->archive, ENVELOPE_GENESIS, ENVELOPE_GENESIS, &at, &record) ||
+        authority_log_init(log, record, &restoring->fleet) != 0)
+        return false;
+    while (next_record(&restoring->archive, ENVELOPE_AUTHORITY, ENVELOPE_AUTHORITY, &at, &record)) {
+        int outcome = authority_log_add(log, record, &needed);
+        if (outcome && outcome != AUTHORITY_LOG_FORK)
+            return false;
+    }
+    return true;
+}
+
+static bool load_nodes(struct restoring *restoring)
+{
+    CLEANUP(buffer_deinit) struct buffer parcel = {0};
+    struct bytes record;
+    for (size_t at = 0; next_record(&restoring->archive, ENVELOPE_INVITE, ENVELOPE_NODE, &at, &record);)
+        parcel_add(&parcel, record);
+    bool is_valid =
+        nodes_fill(buffer_view(&parcel), &restoring->session.trust.log, &restoring->session.directory);
+    directory_resolve_names(&restoring->session.directory);
+    return is_valid && directory_find(&restoring->session.directory, &restoring->maker);
+}
+
+static bool load_table(struct restoring *restoring)
+{
+    struct bytes record;
+    struct record_id id;
+    for (size_t at = 0;
+         next_record(&restoring->archive, ENVELOPE_DEFINITION, ENVELOPE_DELETE, &at, &record);) {
+        int outcome = table_add(&restoring->table, &restoring->session.trust.log, record, &id);
+        if (outcome && outcome != TABLE_SUPERSEDED)
+            return false;
+    }
+    return true;
+}
+
+static int load_backup(struct restoring *restoring)
+{
+    RETURN_IF_ERROR(archive_open(restoring->line, restoring->path, &restoring->archive));
+    if (!load_head(restoring) || !load_log(restoring) || !load_nodes(restoring) || !load_table(restoring))
+        return print_failure("%s contains records that its fleet did not sign; do not trust it",
+                             restoring->path);
+    restoring->session.trust.keys = place_keys(restoring->line, &restoring->fleet);
+    return COMMAND_DONE;
+}
+
+// ---- the operator ----
+
+// Fails if the user has seen authority log entries newer than the backup, because restoring it could
+// reinstate a revoked key.
+static int check_seen(const struct restoring *restoring)
+{
+    const struct trust *trust = &restoring->session.trust;
+    struct keystore_seen seen = {0};
+    if (keystore_exists(trust->keys))
+        RETURN_IF_ERROR(keystore_load_seen(trust->keys, &seen));
+    if (hash_is_zero(&seen.fleet.hash))
+        return COMMAND_DONE;
+    if (!hash_equal(&seen.fleet.hash, &restoring->fleet.hash))
+        return print_failure("the keys in %s belong to another fleet; choose another directory with --keys",
+                             trust->keys);
+    if (!authority_log_has(&trust->log, seen.number, &seen.id))
+        return print_failure("keys were granted or revoked after this backup, and restoring would undo that: "
+                             "use a newer backup, or remove %s/seen",
+                             trust->keys);
+    return COMMAND_DONE;
+}
+
+static int load_key(struct restoring *restoring, struct keystore_key *ret_key)
+{
+    const char *chosen = command_line_find(restoring->line, "operator");
+    const struct bytes kept = find_item(&restoring->archive, ARCHIVE_KEY);
+    AUTO_FREE char *own = keystore_path(restoring->session.trust.keys, KEYSTORE_OPERATOR_FILE);
+    int status;
+    if (chosen || access(own, F_OK) == 0) {
+        status = keystore_load(chosen ? chosen : own, ret_key);
+    } else if (kept.size && kept.size < sizeof restoring->key.text) {
+        memcpy(restoring->key.text, kept.data, kept.size);
+        status = keystore_open("the key in the backup", &restoring->key, ret_key);
+    } else {
+        status = print_failure(
+            "%s contains no operator key, and one is needed to admit this machine: use --operator FILE",
+            restoring->path);
+    }
+    return status;
+}
+
+static int open_signer(struct restoring *restoring)
+{
+    CLEANUP(keystore_wipe) struct keystore_key key = {0};
+    RETURN_IF_ERROR(check_seen(restoring));
+    RETURN_IF_ERROR(load_key(restoring, &key));
+    return sign_open_with(&key, &restoring->session.trust, &restoring->session.signer);
+}
+
+// ---- this machine ----
+
+static const struct directory_node *find_former(const struct restoring *restoring)
+{
+    for (const struct directory_node *node = NULL;
+         (node = directory_next(&restoring->session.directory, node));)
+        if (!node->is_revoked && !node->has_lost_name && strcmp(node->name, restoring->name) == 0)
+            return node;
+    return NULL;
+}
+
+// Signs the records that admit this machine and expel every node with the same name. `own` holds the labels
+// from the command line.
+static int sign_membership(struct restoring *restoring, const struct labels *own)
+{
+    struct session *session = &restoring->session;
+    const struct directory_node *former = find_former(restoring);
+    struct node_record record =
+        former ? nodes_record(session, former)
+               : (struct node_record){.weight = BIRTH_WEIGHT,
+                                      .authority_number = session->signer.authority_number};
+    record.node_key = agent_keys_node_key(&restoring->node);
+    record.serial = 1;
+    record.labels = own->count ? *own : record.labels;
+    memcpy(record.name, restoring->name, sizeof record.name);
+    clock_entropy(record.salt, sizeof record.salt);
+    RETURN_IF_ERROR(nodes_check_scope(session, &record.labels));
+    for (const struct directory_node *node = NULL; (node = directory_next(&session->directory, node));) {
+        if (node->is_revoked || strcmp(node->name, restoring->name) != 0)
+            continue;
+        RETURN_IF_ERROR(nodes_check_scope(session, &node->labels));
+        RETURN_IF_ERROR(nodes_expel(session, node, false, session_add(session)));
+    }
+    restoring->has_expelled = former != NULL;
+    const struct record_id id = nodes_sign(session, &record, session_add(session));
+    (void)birth_sign_keys(&restoring->node, &id, session_add(session));
+    return COMMAND_DONE;
+}
+
+static int admit_self(struct restoring *restoring)
+{
+    struct session *session = &restoring->session;
+    struct labels labels = {0};
+    snprintf(restoring->name, sizeof restoring->name, "%s",
+             directory_find(&session->directory, &restoring->maker)->name);
+    agent_keys_generate(&restoring->node);
+    restoring->node.fleet = restoring->fleet;
+    const struct public_key key = agent_keys_node_key(&restoring->node);
+    restoring->self = node_id_of(&key);
+    RETURN_IF_ERROR(option_name(restoring->line, "name", restoring->name));
+    RETURN_IF_ERROR(option_labels(restoring->line, &restoring->arena, &labels));
+    RETURN_IF_ERROR(sign_membership(restoring, &labels));
+    for (size_t i = 0; i < session->record_count; i++) {
+        int outcome =
+            directory_add(&session->directory, &session->trust.log, buffer_view(&session->records[i]));
+        if (outcome)
+            return print_failure("cannot admit this machine: %s", directory_outcome_text(outcome));
+    }
+    return COMMAND_DONE;
+}
+
+// ---- saving ----
+
+// Signs cursors that mark the job's due times up to the backup as handled. Without them the node would report
+// all those due times as missed and try to catch up.
+static void sign_cursors(struct restoring *restoring, const struct table_job *job)
+{
+    CLEANUP(arena_deinit) struct arena arena = {0};
+    struct definition definition;
+    struct ledger_cursor cursors[LIMIT_TRIGGER_COUNT_MAX];
+    struct envelope_signer signer = agent_keys_signer(&restoring->node);
+    CLEANUP(buffer_deinit) struct buffer body = {0}, envelope = {0};
+    table_record_definition(job->active, &arena, &definition);
+    for (size_t i = 0; i < definition.trigger_count; i++) {
+        cursors[i] = (struct ledger_cursor){.life = job->life,
+                                            .schedule_version = definition.schedule_version,
+                                            .trigger = (uint16_t)i,
+                                            .decided_ms = restoring->made_ms,
+                                            .epoch = {.number = 1, .node = restoring->self}};
+        if (definition.spread == DEFINITION_SPREAD_ALL)
+            cursors[i].target = restoring->self;
+        snprintf(cursors[i].job, sizeof cursors[i].job, "%s/%s", definition.namespace_name, definition.name);
+    }
+    if (definition.trigger_count) {
+        ledger_cursors_encode(cursors, definition.trigger_count, &body);
+        envelope_sign(&signer, ENVELOPE_CURSOR, buffer_view(&body), &envelope);
+        parcel_add(&restoring->cursors, buffer_view(&envelope));
+    }
+    sodium_memzero(&signer, sizeof signer);
+}
+
+static void pack_table(struct restoring *restoring)
+{
+    for (const struct table_job *job = NULL; (job = table_next_job(&restoring->table, job));) {
+        for (const struct table_record *record = NULL; (record = table_job_next_record(job, record));)
+            birth_add_record(&restoring->records, &record->id.hash, table_record_bytes(record))->stamp =
+                record->stamp;
+        if (job->active)
+            sign_cursors(restoring, job);
+    }
+}
+
+static bool pack_ledger(struct restoring *restoring, struct bytes record)
+{
+    struct envelope envelope;
+    struct record_id id;
+    if (!nodes_verify(&restoring->session.directory, &restoring->fleet, record, &envelope, &id))
+        return false;
+    birth_add_record(&restoring->records, &id.hash, record)->kind =
+        envelope.kind == ENVELOPE_SEGMENT ? EFFECT_WRITE_SEGMENT : EFFECT_WRITE_LEDGER;
+    return true;
+}
+
+static void pack_history(struct restoring *restoring)
+{
+    struct reader reader;
+    struct bytes record;
+    for (size_t at = 0; next_record(&restoring->archive, ENVELOPE_CLAIM, ENVELOPE_SEGMENT, &at, &record);)
+        restoring->inventory.history += pack_ledger(restoring, record);
+    for (reader = reader_of(buffer_view(&restoring->cursors)); parcel_next(&reader, &record);)
+        (void)pack_ledger(restoring, record);
+}
+
+static int save_key(const struct restoring *restoring)
+{
+    const char *keys = restoring->session.trust.keys;
+    if (!restoring->key.text[0])
+        return COMMAND_DONE;
+    AUTO_FREE char *path = keystore_path(keys, KEYSTORE_OPERATOR_FILE);
+    RETURN_IF_ERROR(keystore_prepare(keys));
+    return keystore_write(path, &restoring->key);
+}
+
+static int save(struct restoring *restoring, const struct agent_dir *dir)
+{
+    const struct birth_known known = {&restoring->session.trust.log, &restoring->session.directory};
+    RETURN_IF_ERROR(save_key(restoring));
+    pack_table(restoring);
+    pack_history(restoring);
+    return birth_save_member(dir, &known, &restoring->node, &restoring->records, (struct bytes){0});
+}
+
+// ---- output ----
+
+static json_t *list_missing(struct restoring *restoring)
+{
+    json_t *names = json_array();
+    for (size_t i = 0; i < restoring->archive.count; i++) {
+        const struct archive_item *item = &restoring->archive.items[i];
+        struct node_id id = {{0}};
+        if (item->kind == ARCHIVE_MEMBER && item->bytes.size == sizeof id)
+            memcpy(&id, item->bytes.data, sizeof id);
+        const struct directory_node *node = directory_find(&restoring->session.directory, &id);
+        if (node && !node->is_revoked && !node->has_lost_name)
+            json_array_append_new(names, document_text(node->name));
+    }
+    return names;
+}
+
+static void print_missing(json_t *names)
+{
+    CLEANUP(buffer_deinit) struct buffer text = {0};
+    for (size_t i = 0; i < json_array_size(names); i++)
+        buffer_add_format(&text, " %s", json_string_value(json_array_get(names, i)));
+    if (text.size) {
+        print_line("missing   %.*s", (int)text.size, (const char *)text.data);
+        print_line("           if it still runs: katydid rejoin ADDRESS");
+        print_line("           if it is lost:     katydid invite --replace NAME");
+    }
+}
+
+static void print_screen(const struct restoring *restoring, json_t *missing, const char *directory)
+{
+    AUTO_FREE char *advice = service_advice(restoring->line, directory);
+    print_line("fleet %s is restored: %s", restoring->session.trust.log.genesis.name,
+               inventory_print(&restoring->inventory).text);
+    print_line("backup     made %s; runs due since then count as missed",
+               print_relative(restoring->made_ms, clock_wall_ms()).text);
+    print_line("this node  %s%s", restoring->name,
+               restoring->has_expelled ? ", replacing the old node, whose key is revoked" : "");
+    if (restoring->key.text[0])
+        print_line("your key   %s/%s; root keys are never backed up", restoring->session.trust.keys,
+                   KEYSTORE_OPERATOR_FILE);
+    print_missing(missing);
+    if (advice)
+        print_line("next       %s", advice);
+}
+
+static void print_restored(struct restoring *restoring, const char *directory)
+{
+    json_auto_t *missing = list_missing(restoring);
+    inventory_count(&restoring->inventory, &restoring->session.trust.log, &restoring->table);
+    restoring->inventory.machines = json_array_size(missing) + 1;
+    if (command_line_has(restoring->line, "json")) {
+        json_t *document = inventory_document(&restoring->inventory);
+        json_object_update_new(document,
+                               json_pack("{s:o, s:s, s:o, s:o, s:O, s:o, s:o}", "fleet",
+                                         document_hex(&restoring->fleet, HASH_SIZE), "node", restoring->name,
+                                         "id", document_hex(&restoring->self, sizeof restoring->self), "made",
+                                         document_time(restoring->made_ms), "missing", missing, "dir",
+                                         document_text(directory), "keys",
+                                         document_text(restoring->session.trust.keys)));
+        document_print(document);
+    } else {
+        print_screen(restoring, missing, directory);
+    }
+}
+
+static int create_node(struct restoring *restoring)
+{
+    struct agent_dir dir;
+    AUTO_FREE char *path = place_dir(restoring->line);
+    int status = agent_dir_create(&dir, path) ? print_failure("%s", dir.why) : save(restoring, &dir);
+    if (status == COMMAND_DONE)
+        print_restored(restoring, path);
+    agent_dir_close(&dir);
+    return status;
+}
+
+int restore_fleet(const struct command_line *line)
+{
+    struct restoring restoring = {.line = line, .path = command_line_find(line, "from")};
+    if (command_line_has(line, "fleet") || command_line_has(line, "passphrase"))
+        return print_usage("--from restores the fleet's name and keys: omit --fleet and --passphrase");
+    table_init(&restoring.table);
+    directory_init(&restoring.session.directory);
+    int status = load_backup(&restoring);
+    if (status == COMMAND_DONE)
+        status = open_signer(&restoring);
+    if (status == COMMAND_DONE)
+        status = admit_self(&restoring);
+    if (status == COMMAND_DONE)
+        status = service_prepare(line);
+    if (status == COMMAND_DONE)
+        status = create_node(&restoring);
+    birth_records_deinit(&restoring.records);
+    buffer_deinit(&restoring.cursors);
+    arena_deinit(&restoring.arena);
+    table_deinit(&restoring.table);
+    session_close(&restoring.session);
+    archive_close(&restoring.archive);
+    sodium_memzero(&restoring, sizeof restoring);
+    return status;
+}

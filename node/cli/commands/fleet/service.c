@@ -1,0 +1,454 @@
+// the `service` command: installs the agent as a system service that starts at boot. Every step is
+// idempotent, so `install` can be repeated after a failure, or run from a newer binary to upgrade.
+#include "node/cli/commands/fleet/service.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <poll.h>
+#include <pwd.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "node/cli/client/client.h"
+#include "node/cli/setup/service_manager.h"
+#include "node/cli/client/location.h"
+#include "node/cli/commands.h"
+#include "node/cli/output/json_output.h"
+#include "node/cli/output/print.h"
+#include "node/os/clock.h"
+#include "node/os/file.h"
+#include "node/os/file_update.h"
+#include "node/runner/disk/agent_dir.h"
+
+#define PACKAGED_PROGRAM "/usr/bin/katydid"
+#define HOOKS            "/etc/needrestart/restart.d"
+#define HOOK             HOOKS "/katydid.service"
+#define COMPLETION       "/usr/local/share/bash-completion/completions/katydid"
+
+enum {
+    START_WAIT_MS = 30000,
+    OUTPUT_SIZE_MAX = 4096,
+};
+
+// Shell script that creates the system user, with variants for shadow-utils, BusyBox and OpenWrt.
+static const char MAKE_USER[] =
+    "if command -v useradd >/dev/null; then"
+    " grep -q ^katydid: /etc/group || groupadd --system katydid;"
+    " useradd --system --gid katydid --no-create-home --home-dir /nonexistent --shell /bin/false katydid;"
+    " elif command -v adduser >/dev/null; then"
+    " addgroup -S katydid; adduser -S -D -H -h /nonexistent -s /bin/false -G katydid katydid;"
+    " else . /lib/functions.sh && user_add katydid '' \"$(group_add_next katydid)\"; fi";
+
+struct service {
+    const struct command_line *line;
+    const struct manager *manager;
+    char directory[PATH_MAX];
+    char program[PATH_MAX]; // executable that the service manager starts
+    bool is_quiet;
+    bool runs;
+};
+
+PRINTF_LIKE(2, 3) static void report(const struct service *service, const char *format, ...)
+{
+    char text[2 * PATH_MAX];
+    FORMAT_TEXT(text, format);
+    if (!service->is_quiet)
+        print_line("%s", text);
+}
+
+// ---- running shell commands ----
+
+// Runs a shell command and returns true on success. Its output is stored in `captured` as one line. PATH is
+// extended because `su` may omit the sbin directories.
+static bool try_shell(const char *command, struct buffer *captured)
+{
+    AUTO_FREE char *full =
+        print_new("PATH=\"$PATH:/usr/sbin:/usr/bin:/sbin:/bin\"; { %s; } </dev/null 2>&1", command);
+    FILE *output = popen(full, "re");
+    for (int byte; output && (byte = fgetc(output)) != EOF;)
+        if (captured->size < OUTPUT_SIZE_MAX)
+            buffer_add_u8(captured, byte == '\n' ? ' ' : (uint8_t)byte);
+    while (captured->size && captured->data[captured->size - 1] == ' ')
+        captured->size--;
+    buffer_add_u8(captured, 0);
+    return output && pclose(output) == 0;
+}
+
+static bool succeeds(const char *command)
+{
+    CLEANUP(buffer_deinit) struct buffer captured = {0};
+    return try_shell(command, &captured);
+}
+
+static int run_shell(const char *command, const char *failure)
+{
+    CLEANUP(buffer_deinit) struct buffer captured = {0};
+    return try_shell(command, &captured) ? COMMAND_DONE
+                                         : print_failure("%s: %s", failure, (const char *)captured.data);
+}
+
+// ---- files ----
+
+// Returns true if `path` already has this content, is owned by root and is executable by everyone. A binary
+// that was moved there may still belong to the user who downloaded it, or be unreadable for the user katydid.
+static bool is_installed(const char *path, struct bytes content)
+{
+    struct stat status;
+    CLEANUP(buffer_deinit) struct buffer there = {0};
+    if (lstat(path, &status) != 0 || status.st_uid != 0 ||
+        (status.st_mode & ~(mode_t)S_IWUSR) != (S_IFREG | 0555))
+        return false;
+    return file_load(path, content.size, &there) == 0 && bytes_equal(buffer_view(&there), content);
+}
+
+// Replaces the file atomically, so the binary of a running program is never overwritten in place.
+static int put_file(const char *path, struct bytes content, mode_t mode)
+{
+    struct file_update update = {.directory = AT_FDCWD, .path = path, .is_sole_writer = true};
+    int error = file_make_parents(path, 0755);
+    if (!error)
+        error = file_update_write(&update, content, mode, (uid_t)-1, (gid_t)-1);
+    return error ? print_failure("cannot write %s: %s", path, strerror(-error)) : COMMAND_DONE;
+}
+
+// ---- inspecting the system ----
+
+static int find_directory(struct service *service)
+{
+    char here[PATH_MAX] = "", *given = place_dir(service->line);
+    bool is_relative = given[0] != '/' && getcwd(here, sizeof here);
+    AUTO_FREE char *full = print_new("%s%s%s", here, is_relative ? "/" : "", given);
+    snprintf(service->directory, sizeof service->directory, "%s", full);
+    free(given);
+    if (!manager_is_plain_path(service->directory))
+        return print_failure(
+            "%s cannot be used in a service file: choose a --dir of letters, digits and / . _ + -",
+            service->directory);
+    return COMMAND_DONE;
+}
+
+static int find_manager(struct service *service, const char *name)
+{
+    service->manager = name ? manager_find(name) : manager_find_running();
+    if (!service->manager && name)
+        return print_usage("unknown service manager %s; expected systemd, openrc or procd", name);
+    if (!service->manager)
+        return print_failure("no systemd, OpenRC or procd is running: start `katydid agent` from this "
+                             "machine's init system, or as the command of a container");
+    return COMMAND_DONE;
+}
+
+// Chooses the executable path for the service. Root runs it at every boot, so the current path is kept only
+// if it is a system directory that other users cannot write to.
+static void find_program(struct service *service)
+{
+    static const char *const KEPT[] = {PACKAGED_PROGRAM, "/usr/sbin/katydid", "/usr/local/sbin/katydid"};
+    char own[PATH_MAX] = "";
+    const char *program = service->manager->program;
+    (void)!readlink("/proc/self/exe", own, sizeof own - 1);
+    for (size_t i = 0; i < COUNT_OF(KEPT); i++)
+        if (strcmp(own, KEPT[i]) == 0)
+            program = KEPT[i];
+    snprintf(service->program, sizeof service->program, "%s", program);
+}
+
+static int open_service(const struct command_line *line, const char *manager, struct service *ret_service)
+{
+    *ret_service = (struct service){.line = line, .is_quiet = command_line_has(line, "json")};
+    RETURN_IF_ERROR(find_manager(ret_service, manager));
+    RETURN_IF_ERROR(find_directory(ret_service));
+    if (geteuid() != 0)
+        return print_failure("only root can install or remove services: run this again with sudo");
+    if (manager_has_foreign_file(ret_service->manager))
+        return print_failure("%s was not created by katydid and was not changed: move it away first",
+                             ret_service->manager->file);
+    umask(022);
+    find_program(ret_service);
+    return COMMAND_DONE;
+}
+
+static bool is_managed(const struct service *service)
+{
+    return access(service->manager->marker, F_OK) == 0;
+}
+
+static bool has_node(const struct service *service)
+{
+    AUTO_FREE char *pin = print_new("%s/runner/pin", service->directory);
+    AUTO_FREE char *left = print_new("%s/runner/left", service->directory);
+    return access(pin, F_OK) == 0 && access(left, F_OK) != 0;
+}
+
+static bool has_agent(const struct service *service)
+{
+    struct client client;
+    bool has = client_open_quietly(service->directory, &client);
+    client_close(&client);
+    return has;
+}
+
+// ---- install ----
+
+// Fails if the service is already installed for another node. A machine has only one katydid service.
+static int check_same_node(const struct service *service)
+{
+    if (access(service->manager->file, F_OK) == 0 && !manager_serves(service->manager, service->directory))
+        return print_failure(
+            "%s belongs to a node other than the one in %s: run `katydid service remove` first",
+            service->manager->file, service->directory);
+    return COMMAND_DONE;
+}
+
+static int check_no_manual_agent(const struct service *service)
+{
+    if (has_agent(service) && !(is_managed(service) && succeeds(service->manager->is_active)))
+        return print_failure(
+            "an agent started by hand is running in %s: stop it first with kill $(cat %s/lock)",
+            service->directory, service->directory);
+    return COMMAND_DONE;
+}
+
+static int make_user(const struct service *service)
+{
+    if (getpwnam(AGENT_DIR_NETWORK_USER))
+        return COMMAND_DONE;
+    RETURN_IF_ERROR(run_shell(MAKE_USER, "cannot create the system user katydid"));
+    report(service, "created the system user katydid");
+    return COMMAND_DONE;
+}
+
+// Gives the network directory to the system user, for a node created before that user existed. Does nothing
+// while the agent is running.
+static int chown_net(const struct service *service)
+{
+    struct agent_dir dir;
+    int outcome = agent_dir_open(&dir, service->directory), status = COMMAND_DONE;
+    if (outcome == 0)
+        outcome = agent_dir_chown_net(&dir);
+    if (outcome == AGENT_DIR_REFUSED)
+        status = print_failure("%s", dir.why);
+    agent_dir_close(&dir);
+    return status;
+}
+
+static int put_program(const struct service *service)
+{
+    CLEANUP(buffer_deinit) struct buffer own = {0};
+    int error = file_load("/proc/self/exe", SIZE_MAX - 1, &own);
+    if (error)
+        return print_failure("cannot read this executable: %s", strerror(-error));
+    if (!is_installed(service->program, buffer_view(&own))) {
+        RETURN_IF_ERROR(put_file(service->program, buffer_view(&own), 0755));
+        report(service, "copied this program to %s", service->program);
+    }
+    return COMMAND_DONE;
+}
+
+// Installs bash completion. Errors are ignored, because it is optional.
+static void put_completion(const struct service *service)
+{
+    if (access("/usr/share/bash-completion/bash_completion", F_OK) != 0 ||
+        access("/usr/share/bash-completion/completions/katydid", F_OK) == 0 ||
+        file_make_parents(COMPLETION, 0755) != 0)
+        return;
+    AUTO_FREE char *command = print_new("%s completion bash > " COMPLETION, service->program);
+    (void)succeeds(command);
+}
+
+// Installs a needrestart hook that reloads the service instead of restarting it, even if needrestart is not
+// installed yet. An existing hook is kept.
+static int put_hook(const struct service *service)
+{
+    static const char TEXT[] =
+        "#!/bin/sh\n" MANAGER_MARK ". A restart would end running jobs, apt among them if a job runs it.\n"
+        "exec systemctl reload katydid.service\n";
+    if (service->manager != manager_find("systemd") || access(HOOK, F_OK) == 0)
+        return COMMAND_DONE;
+    return put_file(HOOK, bytes_of_text(TEXT), 0755);
+}
+
+static int put_unit(const struct service *service)
+{
+    const struct manager *manager = service->manager;
+    if (manager_has_package(manager) && strcmp(service->program, PACKAGED_PROGRAM) == 0 &&
+        strcmp(service->directory, PLACE_SYSTEM_DIR) == 0 && access(manager->file, F_OK) != 0)
+        return COMMAND_DONE;
+    CLEANUP(buffer_deinit) struct buffer text = {0};
+    manager_write(manager, service->program, service->directory, &text);
+    RETURN_IF_ERROR(put_file(manager->file, buffer_view(&text), manager->mode));
+    return run_shell(manager->reload, "the service manager cannot load the service file");
+}
+
+// Waits until the agent answers; returns false on timeout. Only systemd waits for a service to be ready.
+static bool await_agent(const struct service *service)
+{
+    const struct control_request request = {.kind = CONTROL_STATUS, .local = true};
+    for (uint64_t until_ms = clock_now_ms() + START_WAIT_MS; clock_now_ms() < until_ms; poll(NULL, 0, 100)) {
+        struct client client;
+        struct control_reply reply;
+        bool answers = client_open_quietly(service->directory, &client) &&
+                       client_find(&client, &request, CONTROL_REPLY_STATUS, &reply);
+        client_close(&client);
+        if (answers)
+            return true;
+    }
+    return false;
+}
+
+static int upgrade_agent(const struct service *service)
+{
+    CLEANUP(buffer_deinit) struct buffer captured = {0};
+    AUTO_FREE char *command = print_new("%s restart --dir %s", service->program, service->directory);
+    bool is_done = try_shell(command, &captured);
+    if (is_done)
+        report(service, "%s", (const char *)captured.data);
+    else
+        print_failure("installed, but the old agent is still running; %s", (const char *)captured.data);
+    return is_done ? COMMAND_DONE : COMMAND_FAILED;
+}
+
+static int start(struct service *service)
+{
+    if (!has_node(service) || !is_managed(service))
+        return COMMAND_DONE;
+    service->runs = true;
+    if (has_agent(service))
+        return upgrade_agent(service);
+    (void)succeeds(
+        service->manager->stop); // the manager may consider it started although the agent has exited
+    if (succeeds(service->manager->start) && await_agent(service))
+        return COMMAND_DONE;
+    return print_failure("the service is installed, but its agent did not start; see `%s`",
+                         service->manager->log);
+}
+
+static int install(struct service *service)
+{
+    RETURN_IF_ERROR(check_same_node(service));
+    RETURN_IF_ERROR(check_no_manual_agent(service));
+    RETURN_IF_ERROR(make_user(service));
+    if (has_node(service))
+        RETURN_IF_ERROR(chown_net(service));
+    RETURN_IF_ERROR(put_program(service));
+    RETURN_IF_ERROR(put_unit(service));
+    RETURN_IF_ERROR(put_hook(service));
+    RETURN_IF_ERROR(run_shell(service->manager->enable, "the service cannot be enabled"));
+    RETURN_IF_ERROR(start(service));
+    put_completion(service);
+    if (service->manager->warning)
+        report(service, "%s", service->manager->warning);
+    if (service->runs)
+        report(service, "the katydid service is running and starts at boot; its log: %s",
+               service->manager->log);
+    else if (has_node(service))
+        report(service, "the katydid service starts at boot");
+    else
+        report(service, "the katydid service needs a node: katydid init --service, or join - --service");
+    return COMMAND_DONE;
+}
+
+int service_prepare(const struct command_line *line)
+{
+    struct service service;
+    if (!command_line_has(line, "service"))
+        return COMMAND_DONE;
+    RETURN_IF_ERROR(open_service(line, NULL, &service));
+    RETURN_IF_ERROR(check_same_node(&service));
+    return make_user(&service);
+}
+
+int service_finish(const struct command_line *line)
+{
+    struct service service;
+    if (!command_line_has(line, "service"))
+        return COMMAND_DONE;
+    int status = open_service(line, NULL, &service);
+    if (status == COMMAND_DONE)
+        status = install(&service);
+    if (status != COMMAND_DONE)
+        print_notice("the node was created; fix the problem above, then run: katydid service install");
+    return status;
+}
+
+char *service_advice(const struct command_line *line, const char *directory)
+{
+    if (command_line_has(line, "service"))
+        return NULL;
+    bool has_dir = command_line_has(line, "dir");
+    return print_new("katydid %s%s%s",
+                     geteuid() == 0 && !has_dir && manager_find_running() ? "service install" : "agent",
+                     has_dir ? " --dir " : "", has_dir ? directory : "");
+}
+
+// ---- remove, show ----
+
+void service_retire(const char *directory)
+{
+    const struct manager *manager = manager_find_running();
+    if (!manager || !manager_serves(manager, directory))
+        return;
+    (void)succeeds(manager->stop); // OpenRC and procd restart the agent whatever its exit status
+    print_notice("its service has nothing to run now; remove it with `katydid service remove`");
+}
+
+static int remove_service(struct service *service)
+{
+    const struct manager *manager = service->manager;
+    if (access(manager->file, F_OK) != 0 && !manager_has_package(manager))
+        return print_status(COMMAND_NOT_FOUND, "the katydid service is not installed; nothing was changed");
+    RETURN_IF_ERROR(run_shell(manager->disable, "the service cannot be disabled"));
+    if (is_managed(service))
+        RETURN_IF_ERROR(run_shell(manager->stop, "the service cannot be stopped"));
+    if (unlink(manager->file) != 0 && errno != ENOENT)
+        return print_failure("%s cannot be removed: %s", manager->file, strerror(errno));
+    RETURN_IF_ERROR(run_shell(manager->reload, "the service manager cannot reload its configuration"));
+    unlink(COMPLETION);
+    (void)succeeds("grep -q '" MANAGER_MARK "' " HOOK " && rm " HOOK " && rmdir " HOOKS " /etc/needrestart");
+    report(service, "the katydid service is stopped and removed; the program and the user katydid remain");
+    if (has_node(service))
+        report(service, "the node in %s also remains: its fleet sees it as offline until `katydid expel`",
+               service->directory);
+    return COMMAND_DONE;
+}
+
+static int show(const struct command_line *line, const char *manager)
+{
+    struct service service = {.line = line, .directory = PLACE_SYSTEM_DIR};
+    CLEANUP(buffer_deinit) struct buffer text = {0};
+    RETURN_IF_ERROR(find_manager(&service, manager));
+    if (service.manager == manager_find("procd"))
+        strcpy(service.directory, PLACE_OPENWRT_DIR);
+    if (command_line_has(line, "dir"))
+        RETURN_IF_ERROR(find_directory(&service));
+    manager_write(service.manager, PACKAGED_PROGRAM, service.directory, &text);
+    if (command_line_has(line, "json"))
+        document_print(json_pack("{s:s, s:o}", "manager", service.manager->name, "text",
+                                 document_bytes(buffer_view(&text))));
+    else
+        print_lines(buffer_view(&text));
+    return COMMAND_DONE;
+}
+
+int commands_service(const struct command_line *line)
+{
+    const char *action = command_line_argument(line, 0), *manager = command_line_argument(line, 1);
+    struct service service;
+    if (strcmp(action, "show") == 0)
+        return show(line, manager);
+    bool installs = strcmp(action, "install") == 0;
+    if (!installs && strcmp(action, "remove") != 0)
+        return print_usage("service %s: expected install, remove or show; restart the agent with `katydid "
+                           "restart`, and stop it with the service manager",
+                           action);
+    RETURN_IF_ERROR(open_service(line, manager, &service));
+    RETURN_IF_ERROR(installs ? install(&service) : remove_service(&service));
+    if (service.is_quiet)
+        document_print(json_pack("{s:s, s:b, s:b, s:s, s:s}", "manager", service.manager->name, "installed",
+                                 installs, "runs", service.runs, "program", service.program, "dir",
+                                 service.directory));
+    return COMMAND_DONE;
+}

@@ -1,0 +1,201 @@
+// the `logs` command: prints a run's output, and optionally follows it live.
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "node/cli/client/run_ref.h"
+#include "node/cli/commands.h"
+#include "node/cli/output/json_output.h"
+#include "node/cli/output/task_rows.h"
+#include "node/cli/output/print.h"
+#include "node/cli/output/terminal.h"
+#include "node/io/json/reply_json.h"
+#include "proto/reason/reason.h"
+
+enum {
+    CHARACTER_SIZE_MAX = 4,
+};
+
+// The leading bytes of a UTF-8 character that continues in the next chunk.
+struct tail {
+    uint8_t bytes[CHARACTER_SIZE_MAX];
+    size_t size;
+};
+
+struct printer {
+    bool is_json, is_raw;
+    struct tail tails[3]; // indexed by stream
+    uint64_t next_offset; // expected offset of the next chunk; a gap means that output was dropped
+    uint64_t note_offset; // offset of the last note, plus 1
+    bool is_line_open;
+    bool has_failed;
+    struct print_text run; // run id in hex, or "" until the first chunk arrives
+    bool is_reconnected;
+};
+
+// Returns the number of trailing bytes that form an incomplete UTF-8 character.
+static size_t cut_size(struct bytes text)
+{
+    for (size_t size = 1; size < CHARACTER_SIZE_MAX && size <= text.size; size++) {
+        uint8_t lead = text.data[text.size - size];
+        size_t wanted = lead >= 0xf0 ? 4 : lead >= 0xe0 ? 3 : lead >= 0xc2 ? 2 : 0;
+        if (wanted > size)
+            return size;
+        if ((lead & 0xc0) != 0x80)
+            return 0;
+    }
+    return 0;
+}
+
+static void write_out(struct printer *printer, struct bytes text)
+{
+    if (text.size == 0)
+        return;
+    printer->is_line_open = text.data[text.size - 1] != '\n';
+    printer->has_failed = fwrite(text.data, 1, text.size, stdout) != text.size || fflush(stdout) != 0;
+}
+
+static void print_escaped(struct printer *printer, struct bytes data, uint8_t stream)
+{
+    struct tail *tail = &printer->tails[stream];
+    CLEANUP(buffer_deinit) struct buffer joined = {0}, escaped = {0};
+    enum terminal_colour colour =
+        stream == 2 && terminal_has_colour(stdout) ? TERMINAL_YELLOW : TERMINAL_PLAIN;
+    buffer_add(&joined, tail->bytes, tail->size);
+    buffer_add(&joined, data.data, data.size);
+    tail->size = cut_size(buffer_view(&joined));
+    size_t size = joined.size - tail->size;
+    if (tail->size)
+        memcpy(tail->bytes, joined.data + size, tail->size);
+    if (size)
+        terminal_escape(bytes_of(joined.data, size), TERMINAL_MANY_LINES, &escaped);
+    fputs(terminal_start(colour), stdout);
+    write_out(printer, buffer_view(&escaped));
+    fputs(terminal_reset(colour), stdout);
+}
+
+// Prints a note about the output, such as "12 MiB omitted", to stderr.
+static void print_note(struct printer *printer, struct bytes data)
+{
+    if (printer->is_line_open && !printer->is_raw && isatty(STDOUT_FILENO))
+        write_out(printer, bytes_of_text("\n")); // stdout and stderr share the terminal
+    print_notice("%.*s", (int)MIN_OF(data.size, (size_t)LIMIT_TEXT_SIZE_MAX), (const char *)data.data);
+}
+
+static void print_output(struct printer *printer, const struct control_log *log)
+{
+    if (log->offset > printer->next_offset) {
+        struct print_text gap = print_format("%s of output omitted here: over the output limit",
+                                             print_size(log->offset - printer->next_offset).text);
+        print_note(printer, bytes_of_text(gap.text));
+    }
+    if (printer->is_raw)
+        write_out(printer, log->data);
+    else
+        print_escaped(printer, log->data, log->stream);
+}
+
+static void print_chunk(struct printer *printer, const struct control_log *log)
+{
+    if (printer->is_json)
+        document_print_line(
+            reply_json(&(struct control_reply){.kind = CONTROL_REPLY_LOG, .is.log = *log}, NULL));
+    else if (log->stream == 0)
+        print_note(printer, log->data);
+    else
+        print_output(printer, log);
+    if (log->stream)
+        printer->next_offset = log->offset + log->data.size;
+    else
+        printer->note_offset = log->offset + 1;
+}
+
+// Strips from `log` the bytes that were already printed before a reconnect. Returns false if nothing is left.
+static bool skip_printed(const struct printer *printer, struct control_log *log)
+{
+    if (!printer->is_reconnected)
+        return true;
+    if (!log->stream)
+        return log->offset >= printer->note_offset;
+    size_t size = (size_t)MIN_OF(printer->next_offset - MIN_OF(log->offset, printer->next_offset),
+                                 (uint64_t)log->data.size);
+    log->offset += size;
+    log->data = bytes_of(log->data.data + size, log->data.size - size);
+    return log->data.size > 0;
+}
+
+// Reads the next reply; returns false at the end. If the agent restarts during --follow, requests the same
+// run again from the start.
+static bool next_reply(struct client *client, struct printer *printer, struct control_reply *ret_reply)
+{
+    while (!client_next(client, CONTROL_REPLY_END, ret_reply)) {
+        if (!client->is_truncated || !client->no_timeout || !printer->run.text[0])
+            return false;
+        printer->is_reconnected = true;
+        client_send(client, &(struct control_request){
+                                .kind = CONTROL_LOGS, .run = printer->run.text, .follow = true});
+    }
+    if (ret_reply->kind == CONTROL_REPLY_LOG)
+        printer->run = print_hex(&ret_reply->is.log.run, RUN_ID_SIZE);
+    return true;
+}
+
+// Prints the output of one run. A fan-out run has no output of its own, so its tasks are added to `parts`
+// instead.
+static int follow(const struct command_line *line, struct client *client, const struct run_ref *ref,
+                  struct part_rows *parts)
+{
+    struct control_reply reply;
+    struct printer printer = {.is_json = command_line_has(line, "json"),
+                              .is_raw = command_line_has(line, "raw")};
+    struct control_request request = {
+        .kind = CONTROL_LOGS, .job = ref->job, .run = ref->run, .follow = command_line_has(line, "follow")};
+    client->no_timeout = request.follow;
+    client_send(client, &request);
+    bool has_output = false;
+    while (next_reply(client, &printer, &reply) && !printer.has_failed) {
+        has_output = true;
+        if (reply.kind == CONTROL_REPLY_LOG && skip_printed(&printer, &reply.is.log))
+            print_chunk(&printer, &reply.is.log);
+        else if (reply.kind == CONTROL_REPLY_RUN && parts)
+            part_rows_add(parts, &reply.is.run);
+    }
+    if (!has_output && client->end.exit_status == COMMAND_DONE && !client->end.text[0])
+        print_notice("no output");
+    if (printer.is_line_open && !printer.is_raw && isatty(STDOUT_FILENO))
+        putchar('\n');
+    return printer.has_failed ? COMMAND_FAILED : client_end(client);
+}
+
+// Prints the output of one task. Its heading goes to stderr, so that stdout holds only the tasks' output.
+static int show_task(const struct command_line *line, struct client *client, const struct control_run *row)
+{
+    struct run_ref ref = {0};
+    bool names_node = row->part_number && row->node[0];
+    bool is_silent = !row->has_run || (row->ended_ms && !row->output_bytes && row->status != LEDGER_LOST);
+    hex_encode(row->run.b, RUN_ID_SIZE, ref.run);
+    print_notice("%s%s%s: %s%s%s%s", row->part_text, names_node ? " on " : "", names_node ? row->node : "",
+                 ledger_status_text(row->status), row->reason[0] ? ", " : "", reason_text(row->reason).text,
+                 is_silent ? "; no output" : "");
+    return is_silent ? COMMAND_DONE : follow(line, client, &ref, NULL);
+}
+
+static int show(const struct command_line *line, struct client *client, const struct run_ref *ref)
+{
+    CLEANUP(part_rows_deinit) struct part_rows parts = {0};
+    int status = follow(line, client, ref, &parts);
+    for (size_t i = 0; i < parts.count && (status == COMMAND_DONE || status == COMMAND_PARTIAL); i++) {
+        int task_status = show_task(line, client, &parts.rows[i]);
+        status = task_status == COMMAND_DONE ? status : task_status;
+    }
+    return status;
+}
+
+int commands_logs(const struct command_line *line)
+{
+    CLEANUP(client_close) struct client client = {0};
+    struct run_ref ref = {0};
+    RETURN_IF_ERROR(client_open(line, &client));
+    RETURN_IF_ERROR(run_ref_resolve(&client, command_line_argument(line, 0), &ref));
+    return show(line, &client, &ref);
+}

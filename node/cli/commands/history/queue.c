@@ -1,0 +1,122 @@
+// the `queue` command: shows the running and waiting jobs on each node. With --set, changes the fleet's queue
+// discipline.
+#include <stdio.h>
+
+#include "node/cli/options/option.h"
+#include "node/cli/client/queues.h"
+#include "node/cli/client/session.h"
+#include "node/cli/commands.h"
+#include "node/cli/commands/fleet/key.h"
+#include "node/cli/output/grid.h"
+#include "node/cli/output/queue_row.h"
+#include "node/core/queue/discipline.h"
+#include "node/os/clock.h"
+
+static void print_head(const struct control_queue *queue)
+{
+    CLEANUP(buffer_deinit) struct buffer used = {0};
+    turn_print_used(queue, &used);
+    print_line("%s: %s (%s); %s; %u running, %s%u waiting", queue->node, queue->discipline,
+               queue->is_own ? "its own" : "the fleet's", (const char *)used.data, queue->running,
+               queue->frozen ? print_format("%u frozen, ", queue->frozen).text : "", queue->waiting);
+}
+
+static void add_turn(struct grid *grid, const struct control_queue_entry *turn, int64_t now_ms)
+{
+    grid_add_format(grid, "  %s", name_short_job(turn->job));
+    grid_add_colour(grid, turn_state(turn), turn_colour(turn));
+    grid_add_format(grid, "%u", turn->priority);
+    grid_add(grid, turn_span(turn->waited_ms).text);
+    grid_add(grid, turn_length(turn).text);
+    grid_add(grid, turn_start(turn, now_ms).text);
+    grid_add(grid, turn_end(turn, now_ms).text);
+    grid_add(grid, turn_behind(turn).text);
+}
+
+static void print_node(const struct queues *queues, const struct queues_node *node, int64_t now_ms)
+{
+    static const char *const HEADINGS[] = {"  JOB",   "STATE", ">?PRIORITY", ">WAITED",
+                                           "?LENGTH", "START", "END",        "BEHIND"};
+    CLEANUP(grid_deinit) struct grid grid = {0};
+    grid_init(&grid, HEADINGS, COUNT_OF(HEADINGS));
+    for (size_t i = 0; i < node->turn_count; i++)
+        add_turn(&grid, &queues->turns[node->turn_index + i], now_ms);
+    print_head(&node->queue);
+    if (node->turn_count)
+        grid_print(&grid, stdout);
+    if (queues_count_more(node))
+        print_line("  and %llu more", (unsigned long long)queues_count_more(node));
+}
+
+static void print_screen(const struct queues *queues)
+{
+    int64_t now_ms = clock_wall_ms();
+    bool has_guess = false;
+    for (size_t i = 0; i < queues->node_count; i++) {
+        if (i && (queues->nodes[i - 1].turn_count || queues->nodes[i].turn_count))
+            printf("\n");
+        print_node(queues, &queues->nodes[i], now_ms);
+    }
+    for (size_t i = 0; i < queues->turn_count; i++)
+        has_guess |= queues->turns[i].is_guess && (queues->turns[i].start_ms || queues->turns[i].end_ms);
+    if (has_guess)
+        printf("\n~ marks a guess: the job's duration is neither configured nor measured yet\n");
+}
+
+static int show(const struct command_line *line)
+{
+    const char *names[CONTROL_NAME_COUNT_MAX];
+    struct control_request request = {.kind = CONTROL_QUEUE, .names = names};
+    CLEANUP(client_close) struct client client = {0};
+    CLEANUP(queues_deinit) struct queues queues = {0};
+    while (request.name_count < COUNT_OF(names) &&
+           (names[request.name_count] = command_line_find_nth(line, "node", request.name_count))) {
+        if (!name_is_valid(bytes_of_text(names[request.name_count++])))
+            return print_usage("--node `%.80s` is not a valid node name; `katydid members` lists the nodes",
+                               names[request.name_count - 1]);
+    }
+    RETURN_IF_ERROR(option_count(line, "limit", QUEUES_LIMIT_MAX, &request.limit));
+    RETURN_IF_ERROR(client_open(line, &client));
+    bool has_reply = queues_fetch(&client, &request, &queues);
+    if (has_reply && command_line_has(line, "json"))
+        document_print(queues_document(&queues, &client.end));
+    else if (has_reply)
+        print_screen(&queues);
+    return client_end(&client);
+}
+
+static int sign_setting(const struct command_line *line, const char *discipline)
+{
+    struct authority_entry entry = {.change = AUTHORITY_SETTING, .setting = {DISCIPLINE_SETTING, discipline}};
+    CLEANUP(session_close) struct session session = {0};
+    CLEANUP(key_root_close) struct key_root root = {0};
+    RETURN_IF_ERROR(session_open(line, &session));
+    RETURN_IF_ERROR(key_root_open(line, &session.trust, &root));
+    key_root_sign(&root, &entry, session_add(&session));
+    return session_put(&session);
+}
+
+static int set(const struct command_line *line, const char *discipline)
+{
+    struct discipline_choice choice;
+    const char *error = discipline_parse(discipline, &choice);
+    if (command_line_has(line, "node") || command_line_has(line, "limit"))
+        return print_usage("--set applies to the whole fleet and cannot be combined with --node or --limit; "
+                           "for one node use `katydid agent --queue`");
+    if (error)
+        return print_usage("--set %.80s: %s", discipline, error);
+    RETURN_IF_ERROR(sign_setting(line, discipline));
+    if (command_line_has(line, "json"))
+        document_print(json_pack("{s:o}", "discipline", document_text(discipline)));
+    else
+        print_line("the fleet's discipline is %s now; a node started with --queue keeps its own", discipline);
+    return COMMAND_DONE;
+}
+
+int commands_queue(const struct command_line *line)
+{
+    const char *discipline = command_line_find(line, "set");
+    if (!discipline && command_line_has(line, "root"))
+        return print_usage("--root requires --set");
+    return discipline ? set(line, discipline) : show(line);
+}

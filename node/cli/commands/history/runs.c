@@ -1,0 +1,299 @@
+// the `runs` command: prints run history, one row per due time or per range of due times with the same
+// outcome. The tasks of a fan-out run follow its row; when all jobs are listed, only tasks that are not ok
+// are shown.
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "node/cli/client/job_view.h"
+#include "node/cli/options/option.h"
+#include "node/cli/client/queues.h"
+#include "node/cli/client/run_ref.h"
+#include "node/cli/client/session.h"
+#include "node/cli/commands.h"
+#include "node/cli/jobfile/job_time.h"
+#include "node/cli/output/grid.h"
+#include "node/cli/output/local_time.h"
+#include "node/cli/output/task_rows.h"
+#include "node/cli/output/print.h"
+#include "node/cli/output/terminal.h"
+#include "node/cli/output/queue_row.h"
+#include "node/os/clock.h"
+#include "node/io/json/reply_json.h"
+#include "proto/reason/reason.h"
+
+enum {
+    LIMIT_MAX = 10000,
+};
+
+struct list {
+    struct zone_file zone;
+    struct part_rows runs;
+    struct queues queues; // queues of the nodes that have unfinished runs
+    bool is_long;
+    size_t id_size;      // hex digits needed to make all run ids distinct
+    bool has_job;        // only one job is listed, so the JOB column is omitted
+    bool has_seconds;    // some due time has nonzero seconds, so all rows show seconds
+    bool has_triggers;   // a job has several triggers, so each row names its trigger
+    const char *problem; // the listed job's problem, or NULL if none
+};
+
+static const struct control_queue_entry *find_turn(const struct list *list, const struct control_run *row)
+{
+    return row->status == LEDGER_OPEN && row->has_run ? queues_find_run(&list->queues, row->node, &row->run)
+                                                      : NULL;
+}
+
+// Adds queue state to the unfinished runs. Only the node that holds a run knows its queue position, so those
+// nodes are queried.
+static void add_turns(const struct client *client, const char *job, struct list *list)
+{
+    const char **nodes = base_alloc(list->runs.count + 1, sizeof *nodes);
+    size_t count = 0;
+    for (size_t i = 0; i < list->runs.count; i++)
+        if (list->runs.rows[i].status == LEDGER_OPEN && list->runs.rows[i].has_run &&
+            !list->runs.rows[i].part_count)
+            nodes[count++] = list->runs.rows[i].node;
+    if (count)
+        queues_fetch_extra(client, job, nodes, count, &list->queues);
+    free(nodes);
+    for (struct control_run *row = list->runs.rows; count && row < list->runs.rows + list->runs.count;
+         row++) {
+        const struct control_queue_entry *turn = find_turn(list, row);
+        if (!turn)
+            continue;
+        row->usage.waited_ms = turn->waited_ms;
+        row->usage.frozen_ms = turn->frozen_ms;
+        if (turn->state != CONTROL_RUNNING)
+            row->reason = arena_text(
+                &list->runs.texts,
+                bytes_of_text(reason_make(REASON_QUEUED, turn_sentence(turn, clock_wall_ms()).text).packed));
+    }
+}
+
+// Returns the number of leading hex digits that two ids share.
+static size_t shared_digits(const struct run_id *a, const struct run_id *b)
+{
+    size_t i = 0;
+    while (i < RUN_ID_SIZE && a->b[i] == b->b[i])
+        i++;
+    return i == RUN_ID_SIZE ? 2 * i : 2 * i + ((a->b[i] ^ b->b[i]) < 0x10);
+}
+
+static int compare_ids(const void *a, const void *b)
+{
+    const struct run_id *left = a, *right = b;
+    return memcmp(left->b, right->b, RUN_ID_SIZE);
+}
+
+static size_t distinct_size(const struct list *list)
+{
+    size_t size = RUN_REF_SHOWN_SIZE, count = 0;
+    struct run_id *ids = base_alloc(MAX_OF(list->runs.count, (size_t)1), sizeof *ids);
+    for (size_t i = 0; i < list->runs.count; i++) {
+        if (list->runs.rows[i].has_run)
+            ids[count++] = list->runs.rows[i].run;
+    }
+    qsort(ids, count, sizeof *ids, compare_ids);
+    for (size_t i = 1; i < count; i++) {
+        if (!run_id_equal(&ids[i - 1], &ids[i]))
+            size = MAX_OF(size, shared_digits(&ids[i - 1], &ids[i]) + 1);
+    }
+    free(ids);
+    return MIN_OF(size, (size_t)2 * RUN_ID_SIZE);
+}
+
+static struct print_text describe_time(const struct list *list, int64_t at_ms)
+{
+    return (list->has_seconds ? local_time_exact : local_time_short)(list->zone.zone, at_ms, clock_wall_ms());
+}
+
+// Formats the prediction error; positive means later than predicted.
+static struct print_text describe_error(int64_t at_ms, int64_t predicted_ms)
+{
+    if (!at_ms || !predicted_ms)
+        return print_format("-");
+    return print_format("%s%s", at_ms < predicted_ms ? "" : "+", print_duration(at_ms - predicted_ms).text);
+}
+
+static void add_usage(const struct control_run *row, struct grid *grid)
+{
+    const struct ledger_usage *usage = &row->usage;
+    grid_add(grid, turn_span(usage->waited_ms).text);
+    grid_add(grid, turn_span(usage->frozen_ms).text);
+    grid_add(grid, turn_span(usage->cpu_ms).text);
+    grid_add(grid, usage->memory_bytes ? print_size(usage->memory_bytes).text : "-");
+    grid_add(grid, usage->written_bytes ? print_size(usage->written_bytes).text : "-");
+    grid_add(grid, describe_error(row->started_ms, usage->predicted_start_ms).text);
+    grid_add(grid, describe_error(row->ended_ms, usage->predicted_end_ms).text);
+}
+
+static void add_row(const struct list *list, const struct control_run *row, struct grid *grid)
+{
+    struct print_text due = describe_time(list, row->due_ms), late = {"-"}, took = {"-"};
+    int64_t late_ms =
+        row->started_ms - row->due_ms - (int64_t)row->jitter_ms; // jitter does not count as lateness
+    if (row->started_ms && row->due_ms)
+        late = print_format("+%s", print_duration(MAX_OF(late_ms, 0)).text);
+    if (control_run_took_ms(row) >= 0)
+        took = print_duration(control_run_took_ms(row));
+    if (!list->has_job)
+        grid_add(grid, row->is_part ? "" : name_short_job(row->job));
+    if (row->is_part)
+        grid_add_format(grid, "  %s", row->part_text);
+    else if (row->count > 1)
+        grid_add_format(grid, "%s to %s (%llu)", due.text, describe_time(list, row->last_due_ms).text,
+                        (unsigned long long)row->count);
+    else
+        grid_add_format(grid, "%s%s%s%s", due.text, row->trigger == 0xffff ? " (manual)" : "",
+                        row->part_text[0] ? ", " : "", row->part_text);
+    grid_add_colour(grid, ledger_status_text(row->status), terminal_colour_of(row->status));
+    if (row->part_count)
+        grid_add_format(grid, "%u task%s", (unsigned)row->part_count, row->part_count == 1 ? "" : "s");
+    else
+        grid_add(grid, row->node[0] ? row->node : "-");
+    grid_add(grid, late.text);
+    grid_add(grid, took.text);
+    if (list->is_long)
+        add_usage(row, grid);
+    grid_add_format(grid, "%.*s", (int)list->id_size,
+                    row->has_run ? print_hex(&row->run, RUN_ID_SIZE).text : "-");
+    if (list->has_triggers)
+        grid_add(grid, row->trigger_text[0] ? row->trigger_text : "-");
+    const struct reason_text reason = local_time_reason(list->zone.zone, row->reason, clock_wall_ms());
+    // Omit the redundant "all tasks ok"
+    grid_add(grid, row->part_count && row->status == LEDGER_OK ? "" : reason.text);
+}
+
+static bool differ(const struct control_run *a, const struct control_run *b)
+{
+    return a->trigger != b->trigger && a->trigger != UINT16_MAX && b->trigger != UINT16_MAX &&
+           strcmp(a->job, b->job) == 0;
+}
+
+static bool has_several_triggers(const struct list *list)
+{
+    for (size_t i = 0; i < list->runs.count; i++)
+        for (size_t k = 0; k < i; k++)
+            if (differ(&list->runs.rows[i], &list->runs.rows[k]))
+                return true;
+    return false;
+}
+
+static void print_grid(struct list *list)
+{
+    const struct print_text due = print_format("DUE (%s)", zone_file_city(&list->zone));
+    static const char *const USAGE[] = {"WAITED",  "FROZEN",    "CPU",    "MEMORY",
+                                        "WRITTEN", "START-OFF", "END-OFF"};
+    const char *headings[GRID_COLUMN_COUNT_MAX] = {
+        list->is_long ? "JOB" : "~JOB",  due.text, "OUTCOME", "NODE", list->is_long ? "LATE" : "?LATE",
+        list->is_long ? "TOOK" : "?TOOK"};
+    size_t count = 0;
+    CLEANUP(grid_deinit) struct grid grid = {0};
+    while (headings[count])
+        count++;
+    for (size_t i = 0; list->is_long && i < COUNT_OF(USAGE); i++)
+        headings[count++] = USAGE[i];
+    headings[count++] = "RUN";
+    list->has_triggers = has_several_triggers(list);
+    if (list->has_triggers)
+        headings[count++] = "~TRIGGER";
+    headings[count++] = "REASON";
+    grid_init(&grid, headings + list->has_job, count - list->has_job);
+    list->id_size = distinct_size(list);
+    for (size_t i = 0; i < list->runs.count; i++)
+        list->has_seconds |=
+            list->runs.rows[i].due_ms / 1000 % 60 || list->runs.rows[i].last_due_ms / 1000 % 60;
+    for (size_t i = 0; i < list->runs.count; i++)
+        if (list->has_job || !list->runs.rows[i].is_part || list->runs.rows[i].status != LEDGER_OK)
+            add_row(list, &list->runs.rows[i], &grid);
+    if (list->runs.count)
+        grid_print(&grid, stdout);
+}
+
+static void print_document(const struct list *list, const struct control_reply *end)
+{
+    json_t *items = json_array(), *parts = items;
+    for (const struct control_run *row = list->runs.rows;
+         list->runs.count && row < list->runs.rows + list->runs.count; row++) {
+        json_t *object = reply_json_run(row);
+        json_object_set_new(object, "queue", reply_json_turn(find_turn(list, row)));
+        json_array_append_new(row->is_part ? parts : items, object);
+        if (!row->is_part)
+            parts = json_object_get(object, "parts");
+    }
+    document_print(json_pack("{s:o, s:b, s:o}", "items", items, "complete", end->complete, "unreachable",
+                             document_texts(end->unreachable, end->unreachable_count)));
+}
+
+static int read_request(const struct command_line *line, const struct list *list,
+                        struct control_request *request)
+{
+    struct typed_time_context context = {list->zone.zone, clock_wall_ms(), TYPED_TIME_PAST};
+    request->failed = command_line_has(line, "failed");
+    request->duplicates = command_line_has(line, "duplicates");
+    RETURN_IF_ERROR(option_time(line, "since", &context, &request->since_ms));
+    return option_count(line, "limit", LIMIT_MAX, &request->limit);
+}
+
+static int show(const struct command_line *line, struct client *client, struct control_request *request,
+                struct list *list)
+{
+    struct control_reply reply;
+    client_send(client, request);
+    while (client_next(client, CONTROL_REPLY_RUN, &reply))
+        part_rows_add(&list->runs, &reply.is.run);
+    int status = (int)client->end.exit_status;
+    if (status != COMMAND_DONE && status != COMMAND_PARTIAL)
+        return client_end(client);
+    add_turns(client, request->job, list);
+    if (command_line_has(line, "json"))
+        print_document(list, &client->end);
+    else
+        print_grid(list);
+    bool is_empty = list->runs.count == 0 && status == COMMAND_DONE && !command_line_has(line, "json");
+    if (is_empty && list->problem)
+        print_notice("nothing has run: %s", reason_text(list->problem).text);
+    else if (is_empty)
+        print_notice("nothing %s", request->failed       ? "failed"
+                                   : request->duplicates ? "ran twice recently"
+                                                         : "has been due yet");
+    return client_end(client);
+}
+
+// Selects the display time zone. A single job's times are shown in the job's zone, which is also how `why`
+// parses them.
+static int open_zone(const struct command_line *line, struct session *session, const char *job,
+                     struct list *list)
+{
+    const struct job_view *view = &session->view;
+    int status = list->has_job ? session_find_job(session, job) : COMMAND_DONE;
+    if (status == COMMAND_DONE)
+        status = job_time_open_zone(line, view->row ? &view->signed_.definition : NULL, &list->zone);
+    if (view->row && view->row->problem[0])
+        list->problem = arena_text(&list->runs.texts, bytes_of_text(view->row->problem));
+    return status;
+}
+
+int commands_runs(const struct command_line *line)
+{
+    const char *typed = command_line_argument(line, 0);
+    struct session session = {0};
+    struct list list = {
+        .has_job = typed != NULL, .is_long = command_line_has(line, "long"), .runs.texts.ceiling = SIZE_MAX};
+    char name[NAME_JOB_ROOM] = "";
+    struct control_request request = {.kind = CONTROL_RUNS, .job = name};
+    int status = typed ? job_view_name(typed, name) : COMMAND_DONE;
+    if (status == COMMAND_DONE)
+        status = session_open(line, &session);
+    if (status == COMMAND_DONE)
+        status = open_zone(line, &session, name, &list);
+    if (status == COMMAND_DONE)
+        status = read_request(line, &list, &request);
+    if (status == COMMAND_DONE)
+        status = show(line, &session.client, &request, &list);
+    session_close(&session);
+    queues_deinit(&list.queues);
+    part_rows_deinit(&list.runs);
+    return status;
+}

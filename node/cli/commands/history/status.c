@@ -1,0 +1,285 @@
+// the `status` command: summarizes the fleet's health, with a suggested command for each problem.
+#include <dirent.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "node/cli/client/client.h"
+#include "node/cli/client/last_run.h"
+#include "node/cli/commands.h"
+#include "node/cli/output/json_output.h"
+#include "node/cli/output/print.h"
+#include "node/cli/output/terminal.h"
+#include "node/cli/output/wrap.h"
+#include "node/os/clock.h"
+#include "node/io/json/reply_json.h"
+#include "proto/reason/reason.h"
+
+enum {
+    RUN_COUNT_MAX = 2000, // most runs examined for the 24-hour summary
+    DAY_MS = 24 * 3600 * 1000,
+    NEXT_COUNT = 2,
+};
+
+// ---- this node ----
+
+static uint64_t size_of_files(int directory, const char *part)
+{
+    struct dirent *entry;
+    struct stat status;
+    uint64_t size_bytes = 0;
+    int folder = openat(directory, part, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+    DIR *list = folder < 0 ? NULL : fdopendir(folder);
+    while (list && (entry = readdir(list))) {
+        if (!fstatat(folder, entry->d_name, &status, AT_SYMLINK_NOFOLLOW) && S_ISREG(status.st_mode))
+            size_bytes += (uint64_t)status.st_blocks * 512;
+    }
+    if (list)
+        closedir(list);
+    return size_bytes;
+}
+
+// Returns the disk space used by the data directory, or 0 if it is not readable.
+static uint64_t stored_bytes(const char *path)
+{
+    int directory = open(path, O_PATH | O_DIRECTORY | O_CLOEXEC);
+    if (directory < 0)
+        return 0;
+    uint64_t size_bytes = size_of_files(directory, "net") + size_of_files(directory, "runner");
+    close(directory);
+    return size_bytes;
+}
+
+static void print_node(const struct control_status *status, uint64_t size_bytes)
+{
+    static const char *const STORAGE[] = {[MEMBER_STORAGE_OK] = "ok",
+                                          [MEMBER_STORAGE_FULL] = "disk full",
+                                          [MEMBER_STORAGE_FAILED] = "disk failed"};
+    putchar('\n');
+    print_line("fleet     %s (%s), authority entry %llu", status->fleet_name,
+               print_hex(&status->fleet, 8).text, (unsigned long long)status->authority_number);
+    print_line("node      %s, katydid %s, up %s, %s%s", status->node_name, status->version,
+               print_duration((int64_t)status->up_ms / 1000 * 1000).text,
+               status->takes_work ? "accepts work" : "accepts no work", status->drained ? " (drained)" : "");
+    for (size_t i = 0; i < status->listen_count; i++)
+        print_line("%s  %s", i ? "        " : "address ", status->listen[i]);
+    print_line("members   %u alive, %u suspect, %u dead%s", status->members_alive, status->members_suspect,
+               status->members_dead, status->isolated ? "; isolated: no other node is reachable" : "");
+    print_line("jobs      %u, %u paused, %u owned here; %u running, %u queued here", status->jobs,
+               status->jobs_paused, status->jobs_owned, status->running, status->queued);
+    print_line("clock     %s%s",
+               status->clock_trusted ? "trusted" : "not trusted, so this node schedules no time-based jobs: ",
+               reason_text(status->clock_reason).text);
+    print_line("storage   %s%s%s", STORAGE[status->storage], size_bytes ? ", " : "",
+               size_bytes ? print_size(size_bytes).text : "");
+    print_line("confined  %s", print_confined(status->confined));
+}
+
+// ---- the fleet ----
+
+struct job_entry { // a job with a time and an outcome
+    char name[NAME_JOB_ROOM];
+    int64_t at_ms;
+    enum ledger_status status;
+};
+
+struct overview {
+    struct client client;     // second connection, because the status strings live in the first one's buffer
+    uint64_t until_ms;        // deadline for optional queries
+    struct job_entry *failed; // owned: failed jobs, with their last due times
+    size_t failed_count, failed_capacity;
+    struct job_entry next[NEXT_COUNT]; // upcoming jobs, soonest first
+};
+
+static void insert_next(struct overview *overview, struct job_entry job)
+{
+    for (struct job_entry *place = overview->next; job.at_ms && place < overview->next + NEXT_COUNT;
+         place++) {
+        if (place->at_ms && place->at_ms <= job.at_ms)
+            continue;
+        const struct job_entry later = *place;
+        *place = job;
+        job = later;
+    }
+}
+
+// Collects the failed and upcoming jobs. Signatures are not verified: only names and times are used, and
+// `status` trusts the agent for those.
+static void fetch_jobs(struct overview *overview)
+{
+    struct control_reply reply;
+    client_send(&overview->client, &(struct control_request){.kind = CONTROL_JOBS,
+                                                             .local = clock_now_ms() > overview->until_ms});
+    while (client_next(&overview->client, CONTROL_REPLY_JOB, &reply)) {
+        const struct control_job *row = &reply.is.job;
+        struct job_entry job = {.at_ms = row->last_due_ms, .status = row->last_status};
+        snprintf(job.name, sizeof job.name, "%s", row->job);
+        if (last_run_failed(row))
+            *APPEND(overview->failed, overview->failed_count, overview->failed_capacity) = job;
+        job.at_ms = row->paused || !row->owner[0] ? 0 : row->next_ms;
+        insert_next(overview, job);
+    }
+}
+
+static void print_head(const struct control_status *status)
+{
+    unsigned offline = status->members_dead, all = status->members_alive + status->members_suspect + offline;
+    AUTO_FREE char *text =
+        print_new("%s  %s%s%s; %s%s; %s", status->fleet_name, print_count(all, "node").text,
+                  offline ? print_format(", %u offline", offline).text : "",
+                  status->drained ? ", this one drained" : "", print_count(status->jobs, "job").text,
+                  status->jobs_paused ? print_format(", %u paused", status->jobs_paused).text : "",
+                  status->problem_count ? "needs attention:" : "no problems");
+    wrap_line("", text, 2);
+}
+
+static void print_marked(const char *text)
+{
+    enum terminal_colour colour = terminal_has_colour(stdout) ? TERMINAL_RED : TERMINAL_PLAIN;
+    printf("%s!%s ", terminal_start(colour), terminal_reset(colour));
+    wrap_print(text, (struct wrap){2, 4, terminal_columns(stdout)}, stdout);
+    putchar('\n');
+}
+
+// Prints a failed job with details of its last run. Returns false, printing nothing, if no details are
+// available.
+static bool print_failed(struct overview *overview, const struct job_entry *job)
+{
+    const struct last_run last = last_run_fetch(&overview->client, job->name, overview->until_ms);
+    const char *name = name_short_job(job->name);
+    if (!last.count)
+        return false;
+    const struct print_text often = print_format(", %llu times%s in a row", (unsigned long long)last.count,
+                                                 last.has_more ? " or more" : "");
+    AUTO_FREE char *text =
+        print_new("job %s: %s %s%s%s%s%s%s; `katydid %s %s`", name, ledger_status_text(job->status),
+                  print_relative(MIN_OF(job->at_ms, clock_wall_ms()), clock_wall_ms()).text,
+                  last.node[0] ? " on " : "", last.node, last.count > 1 ? often.text : "",
+                  last.reason[0] ? ": " : "", last.reason, last.output_bytes ? "logs" : "why", name);
+    print_marked(text);
+    if (last.output_bytes) {
+        const struct print_text line = last_run_fetch_line(&overview->client, &last.run, overview->until_ms);
+        if (line.text[0])
+            wrap_line("    > ", line.text, 6);
+    }
+    return true;
+}
+
+// Prints a finding; for a failed job, with the details of its last run.
+static void print_problem(struct overview *overview, const struct control_problem *finding)
+{
+    const bool is_failure = reason_code(finding->text) == REASON_FINDING_JOB_FAILED;
+    for (size_t i = 0; is_failure && i < overview->failed_count; i++)
+        if (strcmp(overview->failed[i].name, finding->subject) == 0 &&
+            print_failed(overview, &overview->failed[i]))
+            return;
+    print_marked(reason_text(finding->text).text);
+}
+
+struct day {
+    uint64_t counts[LEDGER_OK + 1]; // indexed by outcome
+    size_t row_count;
+    int64_t since_ms;
+};
+
+static struct day fetch_day(struct client *client, bool duplicates)
+{
+    struct day day = {.since_ms = clock_wall_ms() - DAY_MS};
+    struct control_reply reply;
+    client_send(client, &(struct control_request){.kind = CONTROL_RUNS,
+                                                  .since_ms = day.since_ms,
+                                                  .limit = RUN_COUNT_MAX,
+                                                  .duplicates = duplicates});
+    while (client_next(client, CONTROL_REPLY_RUN, &reply)) {
+        const struct control_run *row = &reply.is.run;
+        if (row->is_part || row->is_duplicate || (size_t)row->status >= COUNT_OF(day.counts))
+            continue;
+        day.counts[row->status] += MAX_OF(row->count, (uint64_t)1);
+        if (++day.row_count == RUN_COUNT_MAX)
+            day.since_ms = row->due_ms;
+    }
+    return day;
+}
+
+static void print_day(struct overview *overview)
+{
+    CLEANUP(buffer_deinit) struct buffer text = {0};
+    if (clock_now_ms() > overview->until_ms)
+        return;
+    const struct day day = fetch_day(&overview->client, false);
+    size_t twice = day.row_count && clock_now_ms() <= overview->until_ms
+                       ? fetch_day(&overview->client, true).row_count
+                       : 0;
+    for (int status = LEDGER_OK; status > LEDGER_OPEN; status--)
+        if (day.counts[status])
+            buffer_add_format(&text, "%s%llu %s", text.size ? ", " : "",
+                              (unsigned long long)day.counts[status],
+                              ledger_status_text((enum ledger_status)status));
+    buffer_add_format(&text, "%s%s", text.size ? "" : "no finished runs",
+                      twice ? print_format("; %zu ran twice", twice).text : "");
+    buffer_add_u8(&text, 0);
+    // On a busy fleet the summary covers less than 24 hours.
+    const struct print_text span = print_relative(day.since_ms, clock_wall_ms());
+    wrap_line(print_format("  last %-4.*s  ", (int)strcspn(span.text, " "), span.text).text,
+              (const char *)text.data, 13);
+}
+
+static void print_next(const struct overview *overview)
+{
+    CLEANUP(buffer_deinit) struct buffer text = {0};
+    for (const struct job_entry *job = overview->next; job < overview->next + NEXT_COUNT && job->at_ms; job++)
+        buffer_add_format(&text, "%s%s %s", text.size ? ", " : "", name_short_job(job->name),
+                          print_relative(MAX_OF(job->at_ms, clock_wall_ms()), clock_wall_ms()).text);
+    buffer_add_u8(&text, 0);
+    if (text.data[0])
+        wrap_line("  next       ", (const char *)text.data, 13);
+}
+
+static void print_overview(const struct control_status *status, const char *directory, uint64_t until_ms)
+{
+    struct overview overview = {.until_ms = until_ms};
+    bool has_jobs = status->jobs && client_open_quietly(directory, &overview.client);
+    if (has_jobs)
+        fetch_jobs(&overview);
+    print_head(status);
+    for (size_t i = 0; i < status->finding_count; i++) {
+        fputs(i ? "" : "\n", stdout);
+        print_problem(&overview, &status->findings[i]);
+    }
+    if (has_jobs) {
+        putchar('\n');
+        print_day(&overview);
+        print_next(&overview);
+    }
+    client_close(&overview.client);
+    free(overview.failed);
+}
+
+// ---- for scripts ----
+
+static void print_status_document(const struct control_reply *reply, const char *directory)
+{
+    json_t *object = reply_json(reply, NULL);
+    json_object_set_new(object, "stored_bytes", document_number(stored_bytes(directory)));
+    document_print(object);
+}
+
+int commands_status(const struct command_line *line)
+{
+    CLEANUP(client_close) struct client client = {0};
+    struct control_reply reply;
+    const uint64_t until_ms = clock_now_ms() + LAST_RUN_TIMEOUT_MS;
+    RETURN_IF_ERROR(client_open(line, &client));
+    RETURN_IF_ERROR(
+        client_ask(&client, &(struct control_request){.kind = CONTROL_STATUS}, CONTROL_REPLY_STATUS, &reply));
+    if (command_line_has(line, "json"))
+        print_status_document(&reply, client.directory);
+    else
+        print_overview(&reply.is.status, client.directory, until_ms);
+    if (command_line_has(line, "node") && !command_line_has(line, "json"))
+        print_node(&reply.is.status, stored_bytes(client.directory));
+    return (int)client.end.exit_status; // nonzero if something needs attention
+}

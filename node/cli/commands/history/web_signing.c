@@ -1,0 +1,409 @@
+#include "node/cli/commands/history/web_signing.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "node/cli/commands/history/web_child.h"
+#include "node/cli/output/json_output.h"
+#include "node/cli/output/print.h"
+#include "node/io/http/route.h"
+#include "proto/base/text.h"
+
+enum { CALL_COUNT_MAX = 8, ARGUMENT_COUNT_MAX = 16, WORD_SIZE_MAX = 2048 };
+
+#define FILE_HEAD "katydid: 1\njobs:"
+
+struct web_person_call;
+typedef void call_step(struct web_person_call *call);
+
+struct action {
+    const char *path, *method;
+    bool signs;
+    call_step *begin;
+    // `needs` (one is required) and `takes` (allowed) are comma-separated lists of request fields
+    const char *command, *needs, *takes;
+};
+
+struct web_person_call {
+    struct web_person_call *next;
+    struct web_person *person;
+    const struct action *action;
+    struct http_client *client; // NULL once the client has disconnected or been answered
+    struct http_watcher watcher;
+    json_t *fields, *answer; // owned
+    struct web_child child;
+    call_step *then; // step to run when the child exits, or NULL if no child is running
+};
+
+// Returns the request's string field `name`, or NULL if it is absent.
+static const char *field(const struct web_person_call *call, const char *name)
+{
+    return json_string_value(json_object_get(call->fields, name));
+}
+
+// ---- children ----
+
+struct words {
+    const char *list[ARGUMENT_COUNT_MAX + 1];
+    size_t count;
+};
+
+static void add_word(struct words *words, const char *word)
+{
+    assert(words->count < ARGUMENT_COUNT_MAX);
+    words->list[words->count++] = word;
+}
+
+static void add_option(struct words *words, const char *option, const char *value)
+{
+    if (value) {
+        add_word(words, option);
+        add_word(words, value);
+    }
+}
+
+static struct words words_of(const struct web_person_call *call, const char *command, const char *argument)
+{
+    static const char *const PASSED_ON[] = {"--dir", "--keys", "--operator"};
+    struct words words = {{"katydid", command, argument}, 3};
+    for (size_t i = 0; i < COUNT_OF(PASSED_ON); i++)
+        add_option(&words, PASSED_ON[i], command_line_find(call->person->line, PASSED_ON[i] + 2));
+    return words;
+}
+
+static void start(struct web_person_call *call, struct words *words, const char *input, call_step *then)
+{
+    call->then = then;
+    web_child_start(&call->child, call->person->loop, words->list, bytes_of_text(input ? input : ""));
+}
+
+static void start_apply(struct web_person_call *call, const char *text, bool is_dry, call_step *then)
+{
+    struct words words = words_of(call, "apply", "-");
+    const char *version = field(call, "version");
+    add_word(&words, "--json");
+    add_option(&words, "--replaces", version && !version[0] ? "none" : version);
+    if (is_dry)
+        add_word(&words, "--dry-run");
+    start(call, &words, text, then);
+}
+
+// Returns the child's stderr as a JSON string, without the "katydid: " prefix on each line.
+static json_t *child_stderr(const struct web_person_call *call)
+{
+    static const char PREFIX[] = "katydid: ";
+    CLEANUP(buffer_deinit) struct buffer text = {0};
+    for (const char *line = (const char *)call->child.err.data; *line; line += *line == '\n') {
+        line += text_starts_with(line, PREFIX) ? strlen(PREFIX) : 0;
+        buffer_add_format(&text, "%s%.*s", text.size ? "\n" : "", (int)strcspn(line, "\n"), line);
+        line += strcspn(line, "\n");
+    }
+    return document_bytes(buffer_view(&text));
+}
+
+// Returns the child's stdout parsed as JSON, or NULL if it is not JSON.
+static json_t *child_json(const struct web_person_call *call)
+{
+    return json_loads((const char *)call->child.out.data, 0, NULL);
+}
+
+static const char *text_in(const json_t *object, const char *name)
+{
+    const char *text = json_string_value(json_object_get(object, name));
+    return text ? text : "";
+}
+
+// ---- responses ----
+
+static void respond(struct web_person_call *call, unsigned status, json_t *document)
+{
+    AUTO_FREE char *text = json_dumps(document, JSON_COMPACT);
+    http_respond(call->client, &(struct http_head){status, "application/json", NULL}, bytes_of_text(text));
+    call->client = NULL;
+    json_decref(document);
+}
+
+// Sends an error response and returns true if the child failed.
+static bool refuse_if_failed(struct web_person_call *call)
+{
+    int status = call->child.status;
+    if (status == COMMAND_DONE || status == COMMAND_PARTIAL)
+        return false;
+    respond(call,
+            status == COMMAND_USAGE       ? 400
+            : status == COMMAND_NOT_FOUND ? 404
+            : status == COMMAND_NO_AGENT  ? 503
+                                          : 409,
+            json_pack("{s:[], s:{s:i, s:o}}", "replies", "end", "exit_status", status, "text",
+                      child_stderr(call)));
+    return true;
+}
+
+static void reply_done(struct web_person_call *call)
+{
+    if (!refuse_if_failed(call))
+        respond(call, 200, json_pack("{s:o?, s:o}", "done", child_json(call), "said", child_stderr(call)));
+}
+
+static void reply_me(struct web_person_call *call)
+{
+    json_auto_t *plan = child_json(call);
+    const json_t *signer = json_object_get(plan, "signer");
+    respond(call, 200,
+            json_pack("{s:s, s:b, s:o}", "operator", text_in(signer, "name"), "is_sealed",
+                      json_is_true(json_object_get(signer, "is_sealed")), "problem",
+                      signer ? json_string("") : child_stderr(call)));
+}
+
+// Handles /person/me. A dry run of an empty job file shows which operator key would sign.
+static void begin_me(struct web_person_call *call)
+{
+    start_apply(call, FILE_HEAD " {}\n", true, reply_me);
+}
+
+static json_t *version_document(const json_t *definition)
+{
+    return json_pack("{s:s+, s:s, s:s}", "text", FILE_HEAD "\n", text_in(definition, "yaml"), "by",
+                     text_in(definition, "by"), "at", text_in(definition, "at"));
+}
+
+static void reply_job(struct web_person_call *call)
+{
+    if (refuse_if_failed(call))
+        return;
+    json_t *shown = child_json(call), *conflicts = json_array();
+    const json_t *definition = json_object_get(shown, "definition"),
+                 *others = json_object_get(shown, "conflicts");
+    json_t *answer = version_document(definition);
+    CLEANUP(buffer_deinit) struct buffer version = {0};
+    buffer_add_text(&version, text_in(definition, "record"));
+    for (size_t i = 0; i < json_array_size(others); i++) {
+        json_array_append_new(conflicts, version_document(json_array_get(others, i)));
+        if (i < LIMIT_SETTLED_COUNT_MAX)
+            buffer_add_format(&version, ",%s", text_in(json_array_get(others, i), "record"));
+    }
+    json_object_update_new(answer, json_pack("{s:s, s:o, s:o}", "job", text_in(shown, "name"), "version",
+                                             document_bytes(buffer_view(&version)), "conflicts", conflicts));
+    respond(call, 200, answer);
+    json_decref(shown);
+}
+
+static void begin_job(struct web_person_call *call)
+{
+    struct words words = words_of(call, "show", field(call, "job"));
+    add_word(&words, "--json");
+    start(call, &words, NULL, reply_job);
+}
+
+static void reply_check(struct web_person_call *call)
+{
+    json_auto_t *plan = call->child.status == COMMAND_DONE ? child_json(call) : NULL;
+    respond(call, 200,
+            json_pack("{s:b, s:O, s:s, s:o}", "is_fine", plan != NULL, "explanation", call->answer, "diff",
+                      text_in(plan, "diff"), "said", child_stderr(call)));
+}
+
+// Follows `check` with a dry run of `apply`, which yields the diff, repeats the warnings and adds those that
+// need the fleet.
+static void begin_diff(struct web_person_call *call)
+{
+    call->answer = document_bytes(buffer_view(&call->child.out));
+    if (call->child.status == COMMAND_DONE)
+        start_apply(call, field(call, "text"), true, reply_check);
+    else
+        reply_check(call);
+}
+
+static void begin_check(struct web_person_call *call)
+{
+    struct words words = words_of(call, "check", "-");
+    start(call, &words, field(call, "text"), begin_diff);
+}
+
+// Prints the change on the terminal, then signs it. The user must see what a passphrase prompt is for,
+// because someone else may have the link.
+static void sign_text(struct web_person_call *call)
+{
+    if (refuse_if_failed(call))
+        return;
+    json_auto_t *plan = child_json(call);
+    const json_t *added = json_array_get(json_object_get(plan, "added"), 0),
+                 *changed = json_array_get(json_object_get(plan, "changed"), 0);
+    print_notice("the page signs: apply %s",
+                 added || changed ? json_string_value(added ? added : changed) : "");
+    fputs(text_in(plan, "diff"), stderr); // already escaped for the terminal
+    start_apply(call, field(call, "text"), false, reply_done);
+}
+
+static void begin_apply(struct web_person_call *call)
+{
+    start_apply(call, field(call, "text"), true, sign_text);
+}
+
+static void begin_command(struct web_person_call *call)
+{
+    const char *target = field(call, "run") ? field(call, "run") : field(call, "job");
+    struct words words = words_of(call, call->action->command, target);
+    add_word(&words, "--json");
+    add_option(&words, "--for", field(call, "for"));
+    add_option(&words, "--note", field(call, "note"));
+    print_notice("the page signs: %s %s", call->action->command, target);
+    start(call, &words, NULL, reply_done);
+}
+
+// ---- requests ----
+
+static const struct action ACTIONS[] = {
+    {"/person/me", "GET", false, begin_me, NULL, "", ""},
+    {"/person/job", "GET", false, begin_job, NULL, "job", "job"},
+    {"/person/check", "POST", false, begin_check, NULL, "text", "text,version,job"},
+    {"/person/apply", "POST", true, begin_apply, NULL, "text", "text,version,job"},
+    {"/person/run", "POST", true, begin_command, "run", "job", "job"},
+    {"/person/pause", "POST", true, begin_command, "pause", "job", "job,for,note"},
+    {"/person/resume", "POST", true, begin_command, "resume", "job", "job"},
+    {"/person/cancel", "POST", true, begin_command, "cancel", "job,run", "job,run"},
+};
+
+// Validates a request field. Job and run names become positional arguments, so they must not look like
+// options. Other values follow their option and are only limited in length.
+static bool is_valid_field(const char *name, const char *value)
+{
+    char namespace_name[NAME_ROOM], job[NAME_ROOM];
+    if (strcmp(name, "job") == 0 || strcmp(name, "run") == 0)
+        return name_split_job(value, namespace_name, job);
+    return strcmp(name, "text") == 0 || strlen(value) <= WORD_SIZE_MAX;
+}
+
+// Validates the request's fields. Returns false after sending an error response.
+static bool check_fields(const struct action *action, json_t *members, struct http_client *client)
+{
+    bool has_need = !action->needs[0];
+    for (void *at = json_object_iter(members); at; at = json_object_iter_next(members, at)) {
+        const char *name = json_object_iter_key(at), *value = json_string_value(json_object_iter_value(at));
+        if (!name[0] || !name_is_listed(name, action->takes) || !value || !is_valid_field(name, value)) {
+            http_refuse(client, 400, "%s accepts only these string fields, with valid job and run names: %s",
+                        action->path, action->takes);
+            return false;
+        }
+        has_need |= name_is_listed(name, action->needs);
+    }
+    bool has_version = action->begin != begin_apply || json_object_get(members, "version");
+    if (!has_need || !has_version)
+        http_refuse(client, 400, "%s needs a JSON object with: %s", action->path,
+                    has_need ? "version" : action->needs);
+    return has_need && has_version;
+}
+
+// Returns the request's fields from its JSON body or its `job` query parameter, or NULL if there are none or
+// the JSON is invalid.
+static json_t *read_members(const struct http_request *request)
+{
+    // The request header's size is already limited
+    CLEANUP(arena_deinit) struct arena arena = {.ceiling = SIZE_MAX};
+    const char *job = route_find_value(request->query, "job", &arena);
+    return request->body.size ? json_loadb((const char *)request->body.data, request->body.size,
+                                           JSON_REJECT_DUPLICATES, NULL)
+           : job              ? json_pack("{s:s}", "job", job)
+                              : NULL;
+}
+
+// Returns true if another call may start; otherwise responds with 429. Only one call may sign at a time,
+// because there is one terminal for passphrase prompts.
+static bool check_capacity(const struct web_person *person, const struct action *action,
+                           struct http_client *client)
+{
+    size_t count = 0;
+    for (const struct web_person_call *call = person->calls; call; call = call->next, count++) {
+        if (action->signs && call->action->signs) {
+            http_refuse(client, 429,
+                        "another signature is in progress; check whether `katydid web` is asking for a "
+                        "passphrase in its terminal");
+            return false;
+        }
+    }
+    if (count >= CALL_COUNT_MAX)
+        http_refuse(client, 429, "too many requests; try again in a moment");
+    return count < CALL_COUNT_MAX;
+}
+
+static void call_free(struct web_person_call *call)
+{
+    struct web_person_call **link = &call->person->calls;
+    while (*link != call)
+        link = &(*link)->next;
+    *link = call->next;
+    web_child_deinit(&call->child);
+    json_decref(call->fields);
+    json_decref(call->answer);
+    free(call);
+}
+
+static void child_ended(struct web_child *child)
+{
+    struct web_person_call *call = CONTAINER_OF(child, struct web_person_call, child);
+    call_step *then = call->then;
+    call->then = NULL;
+    if (call->client)
+        then(call);
+    if (!call->then)
+        call_free(call);
+}
+
+static void on_drained(struct http_watcher *watcher)
+{
+    (void)watcher; // responses are sent in one piece
+}
+
+// Handles a client disconnect. A signing child is left to finish, because it may be prompting on the terminal
+// or be partly done.
+static void on_disconnect(struct http_watcher *watcher, struct http_client *client)
+{
+    struct web_person_call *call = CONTAINER_OF(watcher, struct web_person_call, watcher);
+    (void)client;
+    call->client = NULL;
+    if (!call->action->signs)
+        web_child_stop(&call->child);
+}
+
+static void begin(struct web_person *person, const struct action *action, struct http_client *client,
+                  json_t *members)
+{
+    struct web_person_call *call = base_alloc(1, sizeof *call);
+    *call = (struct web_person_call){.next = person->calls,
+                                     .person = person,
+                                     .action = action,
+                                     .client = client,
+                                     .watcher = {on_drained, on_disconnect},
+                                     .fields = json_incref(members),
+                                     .child.ended = child_ended};
+    person->calls = call;
+    http_watch(client, &call->watcher);
+    action->begin(call);
+}
+
+void web_person_serve(struct web_person *person, struct http_client *client,
+                      const struct http_request *request)
+{
+    const struct action *action = ACTIONS;
+    while (action < ACTIONS + COUNT_OF(ACTIONS) && strcmp(action->path, request->path) != 0)
+        action++;
+    json_auto_t *members = read_members(request);
+    if (action == ACTIONS + COUNT_OF(ACTIONS))
+        http_refuse(client, 404, "no such path");
+    else if (strcmp(action->method, request->method) != 0)
+        http_refuse(client, 405, "method not allowed; use %s", action->method);
+    else if (check_fields(action, members, client) && check_capacity(person, action, client))
+        begin(person, action, client, members);
+}
+
+void web_person_close(struct web_person *person)
+{
+    for (struct web_person_call *call = person->calls; call; call = call->next) {
+        if (call->client) {
+            http_watch(call->client, NULL);
+            http_refuse(call->client, 503, "`katydid web` has stopped");
+        }
+        call->client = NULL;
+        web_child_stop(&call->child);
+    }
+}

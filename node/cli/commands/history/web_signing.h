@@ -1,0 +1,41 @@
+// web_signing.h - the HTTP endpoints that only `katydid web` serves, because they need the user's operator
+// key.
+//
+// Each request runs one or two katydid commands as child processes, without a shell, so the page can do only
+// what the command line can. The key never enters the HTTP server process. If the key is encrypted, its
+// passphrase is requested on the terminal for each signature, and at no other time.
+//
+//   GET  /person/me           {"operator": NAME, "is_sealed": bool, "problem": ""}; if "problem" is set,
+//                             signing is not possible
+//   GET  /person/job?job=JOB  {"job", "text", "version", "by", "conflicts": [{"text", "by", "at"}]}: each
+//                             text is a complete job file; "version" is an opaque id for all of them
+//   POST /person/check        {"text", "version"} -> {"is_fine": bool, "explanation", "diff", "said"}: the
+//                             output of `check`; the "- old" and "+ new" lines, or "" if unchanged; errors
+//                             ("stdin:LINE:COLUMN: ...") and warnings. Signs nothing
+//   POST /person/apply        {"text", "version"}: the text holds one job; "version" comes from /person/job,
+//                             or is "" for a new job. Refused if the job has changed since. Resolves the
+//                             job's conflicts, even if the text is unchanged
+//   POST /person/run, /pause, /resume   {"job"}; pause also takes "for" ("2h") and "note"
+//   POST /person/cancel       {"run"} or {"job"}
+//
+// Endpoints that sign reply with {"done": the command's --json output, "said": its warnings}. Errors have the
+// usual form, {"end": {"text"}}, with status 400, 404, 409, 429, or 503 if no agent is running.
+#ifndef NODE_CLI_COMMANDS_HISTORY_WEB_SIGNING_H
+#define NODE_CLI_COMMANDS_HISTORY_WEB_SIGNING_H
+
+#include "node/cli/command_line.h"
+#include "node/io/http/http.h"
+
+struct web_person_call;
+
+struct web_person {
+    uv_loop_t *loop;                 // set by the caller
+    const struct command_line *line; // set by the caller; supplies --dir, --keys and --operator
+    struct web_person_call *calls;   // owned
+};
+
+void web_person_serve(struct web_person *person, struct http_client *client,
+                      const struct http_request *request);
+void web_person_close(struct web_person *person); // stops the children; the loop frees their memory
+
+#endif

@@ -1,0 +1,378 @@
+// the `why` command: explains the outcome of one due time and prints its event log.
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "node/cli/client/client.h"
+#include "node/cli/client/job_view.h"
+#include "node/cli/client/last_run.h"
+#include "node/cli/client/queues.h"
+#include "node/cli/client/session.h"
+#include "node/cli/commands.h"
+#include "node/cli/jobfile/job_time.h"
+#include "node/cli/jobfile/zone_file.h"
+#include "node/cli/output/json_output.h"
+#include "node/cli/output/grid.h"
+#include "node/cli/output/local_time.h"
+#include "node/cli/output/task_rows.h"
+#include "node/cli/output/print.h"
+#include "node/cli/output/terminal.h"
+#include "node/cli/output/queue_row.h"
+#include "node/cli/output/wrap.h"
+#include "node/calendar/due.h"
+#include "node/calendar/text/job_text.h"
+#include "node/calendar/trigger_error.h"
+#include "node/core/triggers/sources/upstream_match.h"
+#include "node/os/clock.h"
+#include "node/io/json/reply_json.h"
+#include "proto/record/definition.h"
+
+// ---- finding the upstream job that blocked this one ----
+
+struct why_upstream {
+    bool is_found;
+    char job[NAME_JOB_ROOM];
+    enum definition_outcome wanted; // the outcome that triggers the job
+    enum ledger_status status;      // the actual outcome, or LEDGER_OPEN if there is none yet
+    int64_t due_ms;
+    int64_t ended_ms;     // 0 if the run never started or is still running
+    struct reason reason; // reason recorded for the upstream run
+};
+
+enum {
+    FIND_BACK_MS = 24 * 3600 * 1000, // older upstream runs are not considered
+    FIND_AFTER_MS = 60 * 1000,       // a typed time covers the whole minute
+    FIND_COUNT_MAX = 2000,
+};
+
+// Returns the run of `job` that was due at `at_ms`, or else the last one before.
+static struct why_upstream find_run(struct client *client, const char *job, int64_t at_ms)
+{
+    const struct control_request request = {
+        .kind = CONTROL_RUNS, .job = job, .since_ms = at_ms - FIND_BACK_MS, .limit = FIND_COUNT_MAX};
+    struct control_reply reply;
+    struct why_upstream last = {0};
+    bool has_exact = false;
+    client_send(client, &request);
+    while (client_next(client, CONTROL_REPLY_RUN, &reply)) {
+        const struct control_run *run = &reply.is.run;
+        bool is_exact = run->due_ms <= at_ms && at_ms <= run->last_due_ms;
+        if (run->is_part || run->due_ms > at_ms + FIND_AFTER_MS ||
+            (last.is_found && (has_exact || !is_exact)))
+            continue; // rows arrive newest first
+        has_exact = is_exact;
+        last = (struct why_upstream){.is_found = true,
+                                     .status = run->status,
+                                     .due_ms = is_exact ? at_ms : run->last_due_ms,
+                                     .ended_ms = run->ended_ms};
+        snprintf(last.job, sizeof last.job, "%s", job);
+        reason_copy(last.reason.packed, sizeof last.reason.packed, run->reason);
+    }
+    return last;
+}
+
+// Returns when the upstream run ended, or when it was due if it has not ended.
+static int64_t upstream_time_ms(const struct why_upstream *upstream)
+{
+    return MAX_OF(upstream->ended_ms, upstream->due_ms);
+}
+
+static void consider_upstream(struct client *client, const struct definition_trigger *trigger,
+                              const char *job, int64_t at_ms, struct why_upstream *best)
+{
+    struct why_upstream last = find_run(client, job, at_ms);
+    bool is_blocking = last.is_found && (last.status == LEDGER_OPEN || !upstream_fits(trigger, last.status));
+    last.wanted = trigger->outcome;
+    if (is_blocking && (!best->is_found || upstream_time_ms(&last) > upstream_time_ms(best)))
+        *best = last;
+}
+
+// Finds the upstream run, at or before `at_ms`, that kept this job from running. If there are several, picks
+// the one that ended last. Failed queries count as not found. Wildcard dependencies are skipped, because they
+// wait for no particular job.
+static void why_upstream_find(struct client *client, const struct definition *definition, int64_t at_ms,
+                              struct why_upstream *ret)
+{
+    for (size_t i = 0; i < definition->trigger_count; i++) {
+        const struct definition_trigger *trigger = &definition->triggers[i];
+        for (size_t k = 0; trigger->kind == DEFINITION_AFTER && k < trigger->job_count; k++)
+            if (!strpbrk(trigger->jobs[k], "*?["))
+                consider_upstream(client, trigger, trigger->jobs[k], at_ms, ret);
+    }
+}
+
+static struct reason describe_upstream(const struct why_upstream *upstream)
+{
+    return reason_make(REASON_WHY_UPSTREAM, upstream->job, print_outcome(upstream->status),
+                       upstream->ended_ms, upstream->ended_ms ? 0 : upstream->due_ms,
+                       upstream->reason.packed);
+}
+
+static json_t *why_upstream_document(const struct why_upstream *upstream)
+{
+    static const char *const WANTED[] = {"ok", "not ok", "in any way"};
+    if (!upstream->is_found)
+        return json_null();
+    return json_pack("{s:o, s:o, s:s, s:o, s:o, s:o}", "job", document_text(name_short_job(upstream->job)),
+                     "outcome", document_outcome(upstream->status), "wanted", WANTED[upstream->wanted], "due",
+                     document_time(upstream->due_ms), "ended", document_time(upstream->ended_ms), "reason",
+                     document_text_or_null(reason_text(upstream->reason.packed).text));
+}
+
+static const char *const RUNS_WHEN[] = {"only if it succeeds", "only if it does not succeed",
+                                        "whenever it finishes"};
+
+// ---- the event log ----
+
+struct inquiry {
+    struct zone_file zone;               // zone for parsing and printing times
+    char note[JOB_TIME_NOTE_ROOM];       // how the typed time was interpreted, or ""
+    const struct definition *definition; // NULL if the job is unknown
+    bool is_json, is_all;
+    struct print_text last_line; // last output line of a failed run
+    bool has_time;               // the user specified a time
+    bool has_why;
+    struct control_why why; // its strings are valid until the client's next request
+    struct part_rows parts;
+    struct why_upstream upstream;
+    struct queues queues;
+    const struct control_queue_entry *turn; // the run's entry in `queues`, or NULL if it is not queued
+    struct reason queued;                   // reason text for `turn`
+    struct grid grid;
+    json_t *story;
+    int64_t now_ms;
+    int64_t last_at_ms;
+};
+
+static void add_event(struct inquiry *inquiry, const struct control_story *story)
+{
+    const struct zone *zone = inquiry->zone.zone;
+    if (inquiry->is_json) {
+        const struct control_reply reply = {.kind = CONTROL_REPLY_STORY, .is.story = *story};
+        json_array_append_new(inquiry->story, reply_json(&reply, NULL));
+        return;
+    }
+    if (!inquiry->is_all && story->is_internal)
+        return;
+    bool is_other_day = inquiry->last_at_ms && !local_time_same_day(zone, story->at_ms, inquiry->last_at_ms);
+    inquiry->last_at_ms = story->at_ms;
+    grid_add_format(&inquiry->grid, "%.*s%s", is_other_day ? 15 : 0, local_time_long(zone, story->at_ms).text,
+                    local_time_of_day(zone, story->at_ms).text);
+    grid_add(&inquiry->grid, story->node);
+    grid_add(&inquiry->grid, local_time_reason(zone, story->what, inquiry->now_ms).text);
+}
+
+static struct reason_text upstream_text(const struct inquiry *inquiry)
+{
+    return local_time_reason(inquiry->zone.zone, describe_upstream(&inquiry->upstream).packed,
+                             inquiry->now_ms);
+}
+
+static bool has_calendar(const struct definition *definition)
+{
+    return !definition || due_count_calendars(definition);
+}
+
+static void print_times_around(const struct inquiry *inquiry, const char *asked)
+{
+    const struct control_why *why = &inquiry->why;
+    wrap_format(
+        "%s was not due %s (%s); previous due time: %s, next: %s", name_short_job(why->job), asked,
+        inquiry->zone.name,
+        why->before_ms ? local_time_short(inquiry->zone.zone, why->before_ms, inquiry->now_ms).text : "none",
+        why->after_ms ? local_time_short(inquiry->zone.zone, why->after_ms, inquiry->now_ms).text : "none");
+}
+
+// Returns true if the queried node could not compute any due time for the schedule and gave a reason.
+static bool is_without_times(const struct inquiry *inquiry)
+{
+    const struct control_why *why = &inquiry->why;
+    return !why->is_due && !why->before_ms && !why->after_ms && has_calendar(inquiry->definition) &&
+           reason_code(why->reason) != REASON_WHY_NOT_DUE;
+}
+
+static void print_not_due(const struct inquiry *inquiry)
+{
+    const char *job = name_short_job(inquiry->why.job);
+    CLEANUP(buffer_deinit) struct buffer waits = {0};
+    struct print_text asked = local_time_short(inquiry->zone.zone, inquiry->why.due_ms, inquiry->now_ms);
+    if (inquiry->upstream.is_found) {
+        wrap_format("%s did not run: %s; %s runs %s", job, upstream_text(inquiry).text, job,
+                    RUNS_WHEN[inquiry->upstream.wanted]);
+    } else if (is_without_times(inquiry)) {
+        wrap_format("this node cannot compute when %s is due", job);
+    } else if (has_calendar(inquiry->definition)) {
+        print_times_around(inquiry, asked.text);
+    } else {
+        job_text_when(
+            inquiry->definition,
+            &(struct job_text_reader){inquiry->zone.zone, inquiry->zone.name, inquiry->now_ms, false},
+            &waits);
+        wrap_format("%s was not due %s (%s); it has no time-based schedule: %s", job, asked.text,
+                    inquiry->zone.name, (const char *)waits.data);
+    }
+}
+
+static void print_head(const struct inquiry *inquiry)
+{
+    const struct control_why *why = &inquiry->why;
+    bool is_utc = inquiry->zone.zone == zone_utc();
+    struct print_text due = local_time_long(inquiry->zone.zone, why->due_ms);
+    enum terminal_colour colour =
+        terminal_has_colour(stdout) ? terminal_colour_of(why->status) : TERMINAL_PLAIN;
+    printf("%s%s%s", terminal_start(colour), ledger_status_text(why->status), terminal_reset(colour));
+    bool is_dispatched = why->node[0] && why->owner[0] && strcmp(why->node, why->owner) != 0;
+    const struct reason_text reason = local_time_reason(inquiry->zone.zone, why->reason, inquiry->now_ms);
+    AUTO_FREE char *text =
+        print_new("%s%s%s%s%s%s  (%s, due %s%s%s%s%s)", reason.text[0] ? ": " : "", reason.text,
+                  why->node[0] ? ", on " : "", why->node, is_dispatched ? ", dispatched by " : "",
+                  is_dispatched ? why->owner : "", name_short_job(why->job), due.text, is_utc ? "" : ", ",
+                  is_utc ? "" : inquiry->zone.name, why->trigger_text[0] ? " by " : "", why->trigger_text);
+    wrap_print(text, (struct wrap){strlen(ledger_status_text(why->status)), 2, terminal_columns(stdout)},
+               stdout);
+    putchar('\n');
+    if (inquiry->last_line.text[0])
+        wrap_line("  > ", inquiry->last_line.text, 4);
+}
+
+static void print_screen(const struct inquiry *inquiry)
+{
+    const struct control_why *why = &inquiry->why;
+    if (inquiry->note[0])
+        wrap_format("%s", inquiry->note);
+    if (why->is_due)
+        print_head(inquiry);
+    else
+        print_not_due(inquiry);
+    if (!why->is_due && reason_code(why->reason) != REASON_WHY_NOT_DUE)
+        wrap_format("%s", local_time_reason(inquiry->zone.zone, why->reason, inquiry->now_ms).text);
+    if (why->is_due && inquiry->upstream.is_found)
+        wrap_format("since then: %s; %s runs %s", upstream_text(inquiry).text, name_short_job(why->job),
+                    RUNS_WHEN[inquiry->upstream.wanted]);
+    part_rows_print(&inquiry->parts);
+    if (inquiry->parts.count)
+        putchar('\n');
+    if (grid_row_count(&inquiry->grid))
+        grid_print(&inquiry->grid, stdout);
+}
+
+static void print_document(struct inquiry *inquiry, const struct control_reply *end)
+{
+    struct control_reply reply = {.kind = CONTROL_REPLY_WHY, .is.why = inquiry->why};
+    const struct reason upstream = describe_upstream(&inquiry->upstream);
+    if (inquiry->upstream.is_found && !inquiry->why.is_due)
+        reply.is.why.reason = upstream.packed;
+    json_t *object = reply_json(&reply, NULL);
+    json_object_set_new(object, "zone", document_text(inquiry->zone.name));
+    json_object_set_new(object, "note", document_text_or_null(inquiry->note));
+    json_object_set_new(object, "upstream", why_upstream_document(&inquiry->upstream));
+    json_object_set_new(object, "queue", reply_json_turn(inquiry->turn));
+    json_object_set_new(object, "parts", part_rows_document(&inquiry->parts));
+    json_object_set_new(object, "story", json_incref(inquiry->story));
+    json_object_set_new(object, "complete", json_boolean(end->complete));
+    json_object_set_new(object, "unreachable", document_texts(end->unreachable, end->unreachable_count));
+    document_print(object);
+}
+
+static void find_last_line(const struct client *client, struct inquiry *inquiry)
+{
+    const struct control_why *why = &inquiry->why;
+    bool has_failed = ledger_status_is(why->status, LEDGER_IS_COMMAND_FAILURE);
+    if (has_failed && why->has_run && !inquiry->is_json && !inquiry->parts.count)
+        inquiry->last_line = last_run_fetch_line(client, &why->run, clock_now_ms() + LAST_RUN_TIMEOUT_MS);
+}
+
+static void find_turn(const struct client *client, struct inquiry *inquiry)
+{
+    struct control_why *why = &inquiry->why;
+    if (!why->is_due || !why->has_run || why->status != LEDGER_OPEN || inquiry->parts.count)
+        return;
+    queues_fetch_extra(client, why->job, &why->node, 1, &inquiry->queues);
+    inquiry->turn = queues_find_run(&inquiry->queues, why->node, &why->run);
+    if (!inquiry->turn || inquiry->turn->state == CONTROL_RUNNING)
+        return;
+    inquiry->queued = reason_make(REASON_QUEUED, turn_sentence(inquiry->turn, clock_wall_ms()).text);
+    why->reason = inquiry->queued.packed;
+}
+
+static int query_and_print(struct client *client, const struct control_request *request,
+                           struct inquiry *inquiry)
+{
+    const struct print_text heading = print_format("TIME (%s)", zone_file_city(&inquiry->zone));
+    const char *const headings[] = {heading.text, "NODE", "EVENT"};
+    struct control_reply reply;
+    grid_init(&inquiry->grid, headings, COUNT_OF(headings));
+    client_send(client, request);
+    while (client_next(client, CONTROL_REPLY_END, &reply)) {
+        if (reply.kind == CONTROL_REPLY_WHY) {
+            inquiry->has_why = true;
+            inquiry->why = reply.is.why;
+            client_keep(client);
+        } else if (reply.kind == CONTROL_REPLY_RUN) {
+            part_rows_add(&inquiry->parts, &reply.is.run);
+        } else if (reply.kind == CONTROL_REPLY_STORY) {
+            add_event(inquiry, &reply.is.story);
+        }
+    }
+    if (!inquiry->has_why)
+        return client_end(client);
+    find_turn(client, inquiry);
+    find_last_line(client, inquiry);
+    if (inquiry->why.is_due &&
+        (inquiry->has_time || upstream_time_ms(&inquiry->upstream) <= inquiry->why.due_ms))
+        inquiry->upstream.is_found = false;
+    if (inquiry->is_json)
+        print_document(inquiry, &client->end);
+    else
+        print_screen(inquiry);
+    return client_end(client);
+}
+
+static int read_time(const struct command_line *line, struct inquiry *inquiry, int64_t *ret_ms)
+{
+    const char *text = command_line_argument(line, 1);
+    struct typed_time_context context = {inquiry->zone.zone, inquiry->now_ms, TYPED_TIME_PAST};
+    struct typed_time time;
+    struct trigger_error error;
+    *ret_ms = 0;
+    if (!text)
+        return COMMAND_DONE;
+    if (!typed_time_parse(text, &context, &time, &error))
+        return print_usage("`%.80s`: %s", text, error.text);
+    inquiry->has_time = true;
+    job_time_note(inquiry->definition, &inquiry->zone, &time, inquiry->note);
+    *ret_ms = time.ms;
+    return COMMAND_DONE;
+}
+
+static int explain(const struct command_line *line, const char *job, struct inquiry *inquiry)
+{
+    CLEANUP(session_close) struct session session = {0};
+    struct control_request request = {.kind = CONTROL_WHY, .job = job};
+    RETURN_IF_ERROR(session_open(line, &session));
+    RETURN_IF_ERROR(session_find_job(&session, job));
+    inquiry->definition = session.view.row ? &session.view.signed_.definition : NULL;
+    RETURN_IF_ERROR(job_time_open_zone(line, inquiry->definition, &inquiry->zone));
+    RETURN_IF_ERROR(read_time(line, inquiry, &request.at_ms));
+    if (inquiry->definition)
+        why_upstream_find(&session.client, inquiry->definition,
+                          request.at_ms ? request.at_ms : inquiry->now_ms, &inquiry->upstream);
+    return query_and_print(&session.client, &request, inquiry);
+}
+
+int commands_why(const struct command_line *line)
+{
+    struct inquiry inquiry = {.is_json = command_line_has(line, "json"),
+                              .is_all = command_line_has(line, "all"),
+                              .story = json_array(),
+                              .now_ms = clock_wall_ms()};
+    char name[NAME_JOB_ROOM];
+    int status = job_view_name(command_line_argument(line, 0), name);
+    if (status == COMMAND_DONE)
+        status = explain(line, name, &inquiry);
+    json_decref(inquiry.story);
+    part_rows_deinit(&inquiry.parts);
+    queues_deinit(&inquiry.queues);
+    grid_deinit(&inquiry.grid);
+    return status;
+}

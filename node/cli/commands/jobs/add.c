@@ -1,0 +1,192 @@
+// the `add` command. Converts the options to the tree that a job file would produce, so both share the same
+// keys and errors.
+#include <string.h>
+
+#include "crdt/scope.h"
+#include "node/cli/validate/dependency_cycle.h"
+#include "node/cli/validate/resource_demand.h"
+#include "node/cli/client/job_view.h"
+#include "node/cli/client/location.h"
+#include "node/cli/validate/preflight_warnings.h"
+#include "node/cli/client/session.h"
+#include "node/cli/commands.h"
+#include "node/cli/jobfile/add_options.h"
+#include "node/cli/jobfile/job_change.h"
+#include "node/cli/jobfile/job_spread.h"
+#include "node/cli/jobfile/job_time.h"
+#include "node/cli/jobfile/preview.h"
+#include "node/cli/output/print.h"
+#include "node/os/clock.h"
+
+enum {
+    NEXT_COUNT = 3,
+};
+
+// Builds `job` from the command line and runs every check that does not need the fleet.
+static int read_job(const struct command_line *line, const char *zone, struct arena *arena,
+                    struct job_schema_job *job)
+{
+    struct job_schema_context context = {
+        .zone = zone,
+        .user = place_user(),
+        .user_hint = "when running as root, specify the job's user: --user NAME, or --user root",
+        .now_ms = clock_wall_ms(),
+    };
+    struct job_file_error error;
+    struct job_file_node *map = job_file_map(arena);
+    char name[NAME_JOB_ROOM];
+    *job = (struct job_schema_job){0};
+    RETURN_IF_ERROR(job_view_name(command_line_argument(line, 0), name));
+    if (!name_split_job(name, job->definition.namespace_name, job->definition.name))
+        return COMMAND_USAGE;
+    RETURN_IF_ERROR(add_options_read(line, NULL, arena, map));
+    if (!job_schema_read(map, &context, arena, job, &error))
+        return add_options_print_error(&error);
+    return COMMAND_DONE;
+}
+
+// Returns a word such as "password" that suggests `text` contains a secret, or NULL if there is none.
+static const char *find_secret_word(const char *text)
+{
+    static const char *const WORDS[] = {"password", "passwd", "secret", "token", "api_key", "apikey"};
+    for (size_t i = 0; i < COUNT_OF(WORDS); i++) {
+        if (strcasestr(text, WORDS[i]))
+            return WORDS[i];
+    }
+    return NULL;
+}
+
+static void warn_secrets(const struct definition *definition)
+{
+    const char *word = definition->shell ? find_secret_word(definition->shell) : NULL;
+    for (size_t i = 0; i < definition->environment_count && !word; i++)
+        word = find_secret_word(definition->environment[i].key);
+    for (size_t i = 0; i < definition->argument_count && !word; i++)
+        word = find_secret_word(definition->argv[i]);
+    if (word)
+        print_notice("`%s` looks like a secret, and every node can read job definitions; keep secrets in a "
+                     "file on the node",
+                     word);
+}
+
+static int check_future(const struct preview *preview, const struct definition *definition)
+{
+    char buffer[PREVIEW_WHY_ROOM];
+    const char *why = preview_why_never(preview, definition, clock_wall_ms(), buffer);
+    char text[ADD_OPTIONS_TEXT_ROOM];
+    if (!why)
+        return COMMAND_DONE;
+    add_options_reword(why, text);
+    return print_failure("never due: %s; nothing was added", text);
+}
+
+static void print_next(const struct preview *preview, const char *title)
+{
+    bool will_run = false;
+    int64_t now_ms = clock_wall_ms(), due_ms = now_ms;
+    int count = 0;
+    for (; count < NEXT_COUNT && preview_next(preview, due_ms, &due_ms); count++) {
+        preview_print(preview, count ? "    " : title, due_ms, now_ms);
+        will_run |= !preview_blackout_end_ms(preview, due_ms);
+    }
+    if (count && !will_run)
+        print_line("      %s", preview_outside(preview, preview->zone.zone, due_ms).text);
+}
+
+static json_t *next_document(const struct preview *preview)
+{
+    json_t *times = json_array();
+    int64_t due_ms = clock_wall_ms();
+    for (int i = 0; i < NEXT_COUNT && preview_next(preview, due_ms, &due_ms); i++)
+        json_array_append_new(times, document_time(due_ms));
+    return times;
+}
+
+static bool is_once(const struct definition *definition)
+{
+    return definition->trigger_count == 1 && definition->triggers[0].kind == DEFINITION_AT &&
+           definition->triggers[0].instant_count == 1;
+}
+
+static void print_added(const struct command_line *line, const struct job_schema_job *job,
+                        const struct preview *preview, const char *name)
+{
+    const struct definition *definition = &job->definition;
+    const char *at = command_line_find(line, "at");
+    char parts[JOB_SPREAD_TEXT_ROOM];
+    int64_t second;
+    job_spread_explain(&definition->parts, parts);
+    print_line("added %s, to run as %s", name, definition->user);
+    if (job->needs_zone && !job->has_zone)
+        print_line("zone  %s (this machine's; use --zone to change it)", definition->zone);
+    if (parts[0])
+        print_line("runs  %s", parts);
+    print_next(preview, is_once(definition) ? "once" : "next");
+    if (at && is_once(definition) && typed_time_parse_clock(at, &second))
+        print_line("note  for every day: katydid set %s --daily %s", name, at);
+}
+
+static int put_job(const struct command_line *line, struct session *session, struct job_schema_job *job,
+                   const struct preview *preview)
+{
+    const char *name = name_short_job(session->view.job);
+    job_change_set_first(&job->definition, session->view.dead_life + 1, sign_stamp(&session->signer));
+    struct record_id id = sign_definition(&session->signer, &job->definition, session_add(session));
+    RETURN_IF_ERROR(session_put(session));
+    if (command_line_has(line, "json"))
+        document_print(json_pack("{s:s, s:o, s:o, s:o}", "name", name, "life",
+                                 document_number(job->definition.life), "record",
+                                 document_hex(&id, sizeof id), "next", next_document(preview)));
+    else
+        print_added(line, job, preview, name);
+    return COMMAND_DONE;
+}
+
+// Warns if the new job cannot run yet. This is not an error, because its node or script may be installed
+// later.
+static void warn_preflight(const struct command_line *line, struct session *session,
+                           const struct definition *definition, const char *name)
+{
+    CLEANUP(prospect_deinit) struct prospect prospect = {0};
+    size_t node_count = prospect_check_local(&prospect, session, definition);
+    prospect_check_remote(&prospect, session, definition);
+    if (node_count > 1 && definition->spread == DEFINITION_SPREAD_ONE && !command_line_has(line, "json"))
+        print_line("note  in a network partition each side runs it; --node prevents that");
+    session_notice_problem(session, name);
+}
+
+static int add_to_fleet(const struct command_line *line, struct job_schema_job *job,
+                        const struct preview *preview)
+{
+    CLEANUP(session_close) struct session session = {0};
+    char name[NAME_JOB_ROOM];
+    const struct definition *definition = &job->definition;
+    name_join_job(definition->namespace_name, definition->name, name);
+    RETURN_IF_ERROR(session_open_signing(line, &session));
+    RETURN_IF_ERROR(sign_check(&session.signer, SCOPE_DEFINE, definition->namespace_name, definition->user));
+    RETURN_IF_ERROR(session_find_job(&session, name));
+    if (session.view.row)
+        return print_failure(
+            "job %s already exists; change it with `katydid set %s`, `katydid edit` or `katydid apply`",
+            name_short_job(name), name_short_job(name));
+    RETURN_IF_ERROR(cycle_check(&session, definition));
+    RETURN_IF_ERROR(demand_check(&session, definition));
+    RETURN_IF_ERROR(put_job(line, &session, job, preview));
+    warn_preflight(line, &session, definition, name);
+    return COMMAND_DONE;
+}
+
+int commands_add(const struct command_line *line)
+{
+    CLEANUP(arena_deinit) struct arena arena = {0};
+    struct job_schema_job job;
+    const struct zone_file zone = zone_file_local();
+    CLEANUP(preview_close) struct preview preview = {0};
+    struct preview_error error;
+    RETURN_IF_ERROR(read_job(line, zone.name, &arena, &job));
+    if (preview_open_definition(&job.definition, job_time_zone_name(&job.definition), &preview, &error))
+        return print_failure("%s", error.error.text);
+    RETURN_IF_ERROR(check_future(&preview, &job.definition));
+    warn_secrets(&job.definition);
+    return add_to_fleet(line, &job, &preview);
+}

@@ -1,0 +1,460 @@
+// the `apply` command: makes the job table match a set of job files. All files are read and checked before
+// anything is signed.
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "crdt/scope.h"
+#include "node/cli/validate/dependency_cycle.h"
+#include "node/cli/validate/resource_demand.h"
+#include "node/cli/client/job_view.h"
+#include "node/cli/client/location.h"
+#include "node/cli/validate/preflight_warnings.h"
+#include "node/cli/client/session.h"
+#include "node/cli/commands.h"
+#include "node/cli/jobfile/diff.h"
+#include "node/cli/jobfile/job_change.h"
+#include "node/cli/jobfile/job_set.h"
+#include "node/cli/jobfile/job_yaml.h"
+#include "node/cli/jobfile/preview.h"
+#include "node/cli/output/print.h"
+#include "node/cli/output/terminal.h"
+#include "node/os/clock.h"
+#include "proto/base/sorted.h"
+
+enum step_kind {
+    STEP_ADDED,
+    STEP_CHANGED,
+    STEP_UNCHANGED,
+    STEP_PRUNED,
+};
+
+static const char *const STEP_WORDS[] = {"added", "changed", "unchanged", "pruned"};
+
+struct step { // the planned change to one job
+    enum step_kind kind;
+    char job[NAME_JOB_ROOM];
+    struct job_schema_job *wanted; // job from the files, or NULL if it is pruned
+    struct buffer before, after;   // owned: old and new YAML, for the diff of a changed job
+    struct buffer record;          // owned: record body, later its signed envelope; empty if unchanged
+};
+
+struct work { // hash of an added job's command and schedule, used to detect renames
+    struct hash hash;
+    const char *job;
+};
+
+struct plan {
+    struct job_set set;
+    const char *replaces; // value of --replaces, or NULL to replace any version
+    struct session session;
+    struct step *steps; // owned: one step per job in `set`, in order, then the pruned jobs
+    size_t count, capacity;
+    size_t totals[COUNT_OF(STEP_WORDS)];
+    struct work *works; // owned, sorted by hash; NULL until a job is found that is not in the files
+    size_t work_count;
+};
+
+static void plan_deinit(struct plan *plan)
+{
+    for (size_t i = 0; i < plan->count; i++) {
+        buffer_deinit(&plan->steps[i].before);
+        buffer_deinit(&plan->steps[i].after);
+        buffer_deinit(&plan->steps[i].record);
+    }
+    free(plan->steps);
+    free(plan->works);
+    session_close(&plan->session);
+    job_set_deinit(&plan->set);
+}
+
+static struct step *add_step(struct plan *plan, enum step_kind kind, const char *job)
+{
+    struct step *step = APPEND(plan->steps, plan->count, plan->capacity);
+    *step = (struct step){.kind = kind};
+    snprintf(step->job, sizeof step->job, "%s", job);
+    plan->totals[kind]++;
+    return step;
+}
+
+// ---- planning ----
+
+static void draft_step(struct session *session, struct step *step, const struct job_view *view)
+{
+    struct definition *definition = &step->wanted->definition;
+    const char *name = name_short_job(step->job);
+    uint64_t stamp = sign_stamp(&session->signer);
+    struct job_change_base base;
+    if (view->row) {
+        job_yaml_print(&view->signed_.definition, name, &step->before);
+        job_view_base(&session->trust, view, &base);
+        job_change_set_next(definition, &base, stamp);
+        job_yaml_print(definition, name, &step->after);
+    } else {
+        job_change_set_first(definition, view->dead_life + 1, stamp);
+    }
+    definition->authority_number = session->signer.authority_number;
+    definition_encode(definition, &step->record);
+    definition->settle_count = 0; // the array points into `base`, which goes out of scope
+}
+
+static int check_conflicts(const struct plan *plan, const struct job_view *view)
+{
+    struct job_change_base base;
+    job_view_base(&plan->session.trust, view, &base);
+    for (size_t i = 0; i < base.settle_count; i++)
+        if (!name_is_listed(print_hex(&base.settles[i], HASH_SIZE).text, plan->replaces))
+            return print_failure("%s has a conflicting version that this change would discard; nothing was "
+                                 "signed: reload the job",
+                                 name_short_job(view->job));
+    return COMMAND_DONE;
+}
+
+// Enforces --replaces: fails unless the job's current version is the one that the user started editing from.
+static int check_replaced(const struct plan *plan, const struct job_view *view)
+{
+    const char *name = name_short_job(view->job);
+    if (!plan->replaces || (!view->row && strcmp(plan->replaces, "none") == 0))
+        return COMMAND_DONE;
+    if (view->row &&
+        strncmp(plan->replaces, print_hex(&view->signed_.id, HASH_SIZE).text, 2 * HASH_SIZE) == 0)
+        return check_conflicts(plan, view);
+    if (!view->row)
+        return print_failure(
+            "there is no job %s to replace: it was deleted, or the text renames it; nothing was signed",
+            name);
+    if (strcmp(plan->replaces, "none") == 0)
+        return print_failure("job %s already exists; nothing was signed: choose another name", name);
+    return print_failure(
+        "%s changed while you were editing: %s has signed version %llu; nothing was signed: reload the job",
+        name, view->signed_.signer, (unsigned long long)view->signed_.definition.version);
+}
+
+static int plan_job(void *context, const struct job_view *view)
+{
+    struct plan *plan = context;
+    struct job_schema_job *job = &plan->set.jobs[plan->count];
+    const struct definition *definition = &job->definition;
+    const struct definition *base = view->row ? &view->signed_.definition : NULL;
+    job_change_keep_anchors(job, base);
+    RETURN_IF_ERROR(check_replaced(plan, view));
+    // An identical job is still signed again if its signer is no longer authorized, or if --replaces was
+    // given to resolve its conflicts.
+    bool is_same = base && !(plan->replaces && view->row->conflict_count) &&
+                   view->signed_.permission == PERMISSION_GRANTED &&
+                   job_change_is_signed(definition, base, view->signed_.body);
+    enum step_kind kind = is_same ? STEP_UNCHANGED : base ? STEP_CHANGED : STEP_ADDED;
+    struct step *step = add_step(plan, kind, view->job);
+    step->wanted = job;
+    if (is_same)
+        return COMMAND_DONE;
+    RETURN_IF_ERROR(
+        sign_check(&plan->session.signer, SCOPE_DEFINE, definition->namespace_name, definition->user));
+    draft_step(&plan->session, step, view);
+    return COMMAND_DONE;
+}
+
+static int plan_jobs(struct plan *plan)
+{
+    size_t count = plan->set.job_count;
+    struct job_view_names names = {base_alloc(count, NAME_JOB_ROOM), count};
+    for (size_t i = 0; i < count; i++) {
+        const struct definition *definition = &plan->set.jobs[i].definition;
+        name_join_job(definition->namespace_name, definition->name, names.list[i]);
+    }
+    int status = job_view_each_of(&plan->session.client, &plan->session.trust, &names, plan_job, plan);
+    free(names.list);
+    return status;
+}
+
+static void draft_removal(struct session *session, struct step *step, const struct definition *definition)
+{
+    struct removal removal = {.life = definition->life + 1,
+                              .stamp = sign_stamp(&session->signer),
+                              .authority_number = session->signer.authority_number};
+    memcpy(removal.namespace_name, definition->namespace_name, NAME_ROOM);
+    memcpy(removal.name, definition->name, NAME_ROOM);
+    removal_encode(&removal, &step->record);
+}
+
+// Plans the deletion of a job if it is in one of the files' namespaces but no file defines it.
+static int plan_removal(void *context, const struct job_view *view)
+{
+    struct plan *plan = context;
+    const struct definition *definition = &view->signed_.definition;
+    if (!job_set_has_namespace(&plan->set, definition->namespace_name) ||
+        job_set_has_job(&plan->set, definition->namespace_name, definition->name))
+        return COMMAND_DONE;
+    RETURN_IF_ERROR(sign_check(&plan->session.signer, SCOPE_DEFINE, definition->namespace_name, NULL));
+    draft_removal(&plan->session, add_step(plan, STEP_PRUNED, view->job), definition);
+    return COMMAND_DONE;
+}
+
+// Returns a hash of a job's command, user, node and triggers, ignoring its name.
+static struct hash hash_work(const struct definition *definition)
+{
+    struct definition_trigger triggers[LIMIT_TRIGGER_COUNT_MAX] = {0};
+    struct definition work = {.triggers = triggers,
+                              .trigger_count = definition->trigger_count,
+                              .argv = definition->argv,
+                              .argument_count = definition->argument_count,
+                              .shell = definition->shell};
+    memcpy(work.user, definition->user, sizeof work.user);
+    memcpy(work.node, definition->node, sizeof work.node);
+    for (size_t i = 0; i < work.trigger_count; i++) {
+        triggers[i].kind = definition->triggers[i].kind;
+        triggers[i].period_ms = definition->triggers[i].period_ms;
+        triggers[i].expression = definition->triggers[i].expression;
+    }
+    return definition_content(&work);
+}
+
+static int compare_work(const void *element, const void *hash)
+{
+    return memcmp(&((const struct work *)element)->hash, hash, sizeof(struct hash));
+}
+
+static void list_works(struct plan *plan)
+{
+    plan->works = base_alloc(plan->count, sizeof *plan->works);
+    for (size_t i = 0; i < plan->count; i++)
+        if (plan->steps[i].kind == STEP_ADDED)
+            plan->works[plan->work_count++] =
+                (struct work){hash_work(&plan->steps[i].wanted->definition), plan->steps[i].job};
+    qsort(plan->works, plan->work_count, sizeof *plan->works, compare_work); // the hash is the first field
+}
+
+// Warns if an existing job is missing from the files and matches an added job. Renaming a job in its file
+// leaves both the old and the new job running.
+static int warn_renamed(void *context, const struct job_view *view)
+{
+    struct plan *plan = context;
+    const struct definition *old = &view->signed_.definition;
+    if (job_set_has_job(&plan->set, old->namespace_name, old->name))
+        return COMMAND_DONE;
+    if (!plan->works)
+        list_works(plan);
+    struct hash hash = hash_work(old);
+    size_t at;
+    if (sorted_find(SORTED(plan->works, plan->work_count, compare_work), &hash, &at)) // report only one match
+        print_notice("%s duplicates %s and is not in the files: both will run until you run `katydid rm %s`",
+                     name_short_job(view->job), name_short_job(plan->works[at].job),
+                     name_short_job(view->job));
+    return COMMAND_DONE;
+}
+
+// Fails if a job from the files would be part of a dependency cycle once the plan is applied.
+static int check_cycles(struct plan *plan)
+{
+    CLEANUP(cycle_deinit) struct cycle cycle = {0};
+    char chain[CYCLE_TEXT_ROOM];
+    bool has_upstream = false;
+    for (size_t i = 0; i < plan->set.job_count; i++)
+        has_upstream |= cycle_has_upstream(&plan->set.jobs[i].definition);
+    if (!has_upstream)
+        return COMMAND_DONE;
+    int status = cycle_add_table(&cycle, &plan->session);
+    for (size_t i = 0; i < plan->set.job_count; i++)
+        cycle_add(&cycle, &plan->set.jobs[i].definition);
+    for (size_t i = 0; i < plan->count; i++)
+        if (plan->steps[i].kind == STEP_PRUNED)
+            cycle_remove(&cycle, plan->steps[i].job);
+    for (size_t i = 0; status == COMMAND_DONE && i < plan->count; i++)
+        if (cycle_find(&cycle, plan->steps[i].job, chain))
+            status = cycle_refuse(plan->steps[i].job, chain);
+        else if (plan->steps[i].kind == STEP_ADDED || plan->steps[i].kind == STEP_CHANGED)
+            cycle_notice_missing(&cycle, plan->steps[i].job);
+    return status;
+}
+
+static int check_nodes(struct plan *plan)
+{
+    CLEANUP(prospect_deinit) struct prospect prospect = {0};
+    for (size_t i = 0; i < plan->count; i++) {
+        if (plan->steps[i].kind != STEP_ADDED && plan->steps[i].kind != STEP_CHANGED)
+            continue;
+        const struct definition *definition = &plan->steps[i].wanted->definition;
+        RETURN_IF_ERROR(demand_check_among(&plan->session, definition, &prospect.nodes));
+        prospect_check_local(&prospect, &plan->session, definition);
+    }
+    return COMMAND_DONE;
+}
+
+static int make_plan(const struct command_line *line, struct plan *plan)
+{
+    struct session *session = &plan->session;
+    RETURN_IF_ERROR(plan_jobs(plan));
+    if (command_line_has(line, "prune"))
+        RETURN_IF_ERROR(job_view_each(&session->client, &session->trust, plan_removal, plan));
+    else if (plan->totals[STEP_ADDED])
+        RETURN_IF_ERROR(job_view_each(&session->client, &session->trust, warn_renamed, plan));
+    return COMMAND_DONE;
+}
+
+// ---- printing and executing the plan ----
+
+static void print_step(const struct step *step)
+{
+    static const enum terminal_colour COLOURS[] = {TERMINAL_GREEN, TERMINAL_YELLOW, TERMINAL_DIM,
+                                                   TERMINAL_RED};
+    enum terminal_colour colour = terminal_has_colour(stdout) ? COLOURS[step->kind] : TERMINAL_PLAIN;
+    printf("%s%-9s%s ", terminal_start(colour), STEP_WORDS[step->kind], terminal_reset(colour));
+    print_line("%s", name_short_job(step->job));
+    if (step->kind == STEP_CHANGED)
+        diff_print(buffer_view(&step->before), buffer_view(&step->after), stdout);
+}
+
+// Returns the diff of the whole plan as a JSON string. An added job appears in full, including default
+// values.
+static json_t *diff_document(const struct plan *plan)
+{
+    AUTO_FREE char *text = NULL;
+    size_t size = 0;
+    FILE *out = open_memstream(&text, &size);
+    for (const struct step *step = plan->steps; out && step < plan->steps + plan->count; step++) {
+        CLEANUP(buffer_deinit) struct buffer added = {0};
+        if (step->kind == STEP_ADDED)
+            job_yaml_print(&step->wanted->definition, name_short_job(step->job), &added);
+        if (step->kind == STEP_ADDED || step->kind == STEP_CHANGED)
+            diff_print(buffer_view(&step->before), buffer_view(added.size ? &added : &step->after), out);
+    }
+    if (out)
+        fclose(out);
+    return document_bytes(bytes_of(text, size));
+}
+
+static json_t *dry_document(const struct plan *plan)
+{
+    const struct signer *signer = &plan->session.signer;
+    return json_pack("{s:o, s:{s:s, s:b}}", "diff", diff_document(plan), "signer", "name",
+                     signer->operator_->name, "is_sealed", signer->is_sealed);
+}
+
+// Prints the steps and totals. `why_not` is the reason that the plan was not applied, or "" if it was.
+static void print_plan(const struct command_line *line, const struct plan *plan, const char *why_not)
+{
+    json_auto_t *document = json_object();
+    json_t *lists[COUNT_OF(STEP_WORDS)];
+    bool is_json = command_line_has(line, "json");
+    for (size_t i = 0; i < COUNT_OF(STEP_WORDS); i++)
+        json_object_set_new(document, STEP_WORDS[i], lists[i] = json_array());
+    for (size_t i = 0; i < plan->count; i++) {
+        if (is_json)
+            json_array_append_new(lists[plan->steps[i].kind],
+                                  document_text(name_short_job(plan->steps[i].job)));
+        else if (plan->steps[i].kind != STEP_UNCHANGED)
+            print_step(&plan->steps[i]);
+    }
+    json_object_set_new(document, "dry_run", json_boolean(why_not[0]));
+    if (is_json && command_line_has(line, "dry-run"))
+        json_object_update_new(document, dry_document(plan));
+    if (is_json)
+        document_print(json_incref(document));
+    else
+        print_line("%zu added, %zu changed, %zu unchanged, %zu pruned%s%s", plan->totals[STEP_ADDED],
+                   plan->totals[STEP_CHANGED], plan->totals[STEP_UNCHANGED], plan->totals[STEP_PRUNED],
+                   why_not[0] ? "; nothing was done: " : "", why_not);
+}
+
+// Warns about added or changed jobs that will never be due. The usual cause is a mistyped year or an outdated
+// file.
+static void warn_never_due(const struct plan *plan)
+{
+    for (size_t i = 0; i < plan->count; i++) {
+        const struct step *step = &plan->steps[i];
+        struct preview preview;
+        struct preview_error error;
+        if (!step->record.size || !step->wanted ||
+            preview_open_definition(&step->wanted->definition, NULL, &preview, &error))
+            continue;
+        char buffer[PREVIEW_WHY_ROOM];
+        const char *why = preview_why_never(&preview, &step->wanted->definition, clock_wall_ms(), buffer);
+        if (why)
+            print_notice("%s will never be due: %s", name_short_job(step->job), why);
+        preview_close(&preview);
+    }
+}
+
+static int put_plan(struct plan *plan)
+{
+    struct envelope_draft *drafts = base_alloc(plan->count + 1, sizeof *drafts);
+    struct bytes *records = base_alloc(plan->count + 1, sizeof *records);
+    size_t count = 0;
+    for (size_t i = 0; i < plan->count; i++) {
+        struct step *step = &plan->steps[i];
+        enum envelope_kind kind = step->kind == STEP_PRUNED ? ENVELOPE_DELETE : ENVELOPE_DEFINITION;
+        if (step->record.size)
+            drafts[count++] = (struct envelope_draft){.kind = kind, .record = &step->record};
+    }
+    sign_all(&plan->session.signer, drafts, count);
+    for (size_t i = 0; i < count; i++)
+        records[i] = buffer_view(drafts[i].record);
+    int status = COMMAND_DONE;
+    if (plan->session.is_printing)
+        sign_print(records, count);
+    else
+        status = sign_put(&plan->session.client, records, count);
+    free(drafts);
+    free(records);
+    return status;
+}
+
+static void warn_other_nodes(struct plan *plan)
+{
+    CLEANUP(prospect_deinit) struct prospect prospect = {0};
+    for (size_t i = 0; i < plan->count; i++)
+        if (plan->steps[i].kind == STEP_ADDED || plan->steps[i].kind == STEP_CHANGED)
+            prospect_check_remote(&prospect, &plan->session, &plan->steps[i].wanted->definition);
+}
+
+static int execute_plan(const struct command_line *line, struct plan *plan)
+{
+    bool is_dry = command_line_has(line, "dry-run");
+    if (plan->totals[STEP_PRUNED] && !is_dry && !command_line_has(line, "yes")) {
+        print_plan(line, plan, "--yes is missing");
+        return print_failure("%zu job%s would be deleted; add --yes to confirm, or --dry-run to preview",
+                             plan->totals[STEP_PRUNED], plan->totals[STEP_PRUNED] == 1 ? "" : "s");
+    }
+    int status = is_dry ? COMMAND_DONE : put_plan(plan);
+    if (status != COMMAND_DONE || plan->session.is_printing)
+        return status;
+    print_plan(line, plan, is_dry ? "--dry-run" : "");
+    warn_never_due(plan);
+    if (!is_dry)
+        warn_other_nodes(plan);
+    return COMMAND_DONE;
+}
+
+static int read_files(const struct command_line *line, struct job_set *set)
+{
+    const char *user = command_line_find(line, "user");
+    struct job_schema_context context = {
+        .user = user ? user : place_user(),
+        .user_hint =
+            "when running as root, specify the job's user: `user: NAME` in the file, or apply --user NAME",
+        .now_ms = clock_wall_ms(),
+    };
+    if (user && !name_is_user(bytes_of_text(user)))
+        return print_usage("--user `%.80s` is not a valid user name", user);
+    for (size_t i = 0; i < line->argument_count; i++)
+        RETURN_IF_ERROR(job_set_add_file(set, line->arguments[i], &context));
+    job_set_warn_of_groups(set);
+    return COMMAND_DONE;
+}
+
+int commands_apply(const struct command_line *line)
+{
+    CLEANUP(plan_deinit) struct plan plan = {.replaces = command_line_find(line, "replaces")};
+    if (command_line_has(line, "print-records") && command_line_has(line, "dry-run"))
+        return print_usage("--print-records cannot be combined with --dry-run");
+    if (command_line_has(line, "yes") && !command_line_has(line, "prune"))
+        return print_usage("--yes requires --prune");
+    RETURN_IF_ERROR(read_files(line, &plan.set));
+    if (plan.replaces && plan.set.job_count != 1)
+        return print_failure("--replaces needs exactly one job, but the text has %zu", plan.set.job_count);
+    RETURN_IF_ERROR(session_open_signing(line, &plan.session));
+    RETURN_IF_ERROR(make_plan(line, &plan));
+    RETURN_IF_ERROR(check_cycles(&plan));
+    RETURN_IF_ERROR(check_nodes(&plan));
+    return execute_plan(line, &plan);
+}

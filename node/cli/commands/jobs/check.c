@@ -1,0 +1,341 @@
+// the `check` command: validates and explains job files. Shows each trigger in plain words, the next due
+// times, the effect of daylight saving time (DST) changes in the coming year, and times at which many jobs
+// start at once. Needs no agent and changes nothing.
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "node/cli/validate/dependency_cycle.h"
+#include "node/cli/client/job_view.h"
+#include "node/cli/options/option.h"
+#include "node/cli/client/trigger_view.h"
+#include "node/cli/commands.h"
+#include "node/cli/jobfile/job_set.h"
+#include "node/cli/jobfile/job_spread.h"
+#include "node/cli/jobfile/job_time.h"
+#include "node/cli/jobfile/preview.h"
+#include "node/cli/output/json_output.h"
+#include "node/cli/output/print.h"
+#include "node/cli/output/wrap.h"
+#include "node/calendar/instant.h"
+#include "node/calendar/text/dst_note.h"
+#include "node/calendar/text/explain.h"
+#include "node/calendar/text/job_text.h"
+#include "node/calendar/text/phrase.h"
+#include "node/os/clock.h"
+
+enum {
+    CHECK_NEXT_COUNT = 5,
+    CHECK_CLASH_DEFAULT = 5,
+    CHECK_CLASH_SHOWN = 5,
+    CHECK_CLASH_DAYS = 7,
+    CHECK_TIME_COUNT_MAX = 500000, // due times examined for clashes, over all jobs
+    CHECK_NAMES_SHOWN = 4,
+};
+
+#define DAY_MS (24LL * 3600 * 1000)
+
+// ---- DST changes ----
+
+// Returns the number of due times within three hours of a DST change, or SIZE_MAX if they cannot be computed.
+static size_t count_around(const struct definition *definition, const struct dst_note_change *change)
+{
+    struct preview preview;
+    struct preview_error error;
+    int64_t jump_ms = change->at_s * 1000, hours_ms = 3 * 3600 * 1000LL, due_ms = jump_ms - hours_ms;
+    size_t count = 0;
+    if (preview_open_definition(definition, NULL, &preview, &error))
+        return SIZE_MAX;
+    while (preview_next(&preview, due_ms, &due_ms) && due_ms < jump_ms + hours_ms)
+        count++;
+    preview_close(&preview);
+    return count;
+}
+
+// Describes how one DST change affects the job. The job is affected if the opposite gap and overlap settings
+// would give a different number of runs.
+static const char *describe_change(const struct definition *definition, const struct dst_note_change *change)
+{
+    struct definition other = *definition;
+    bool skips = definition->gap == DEFINITION_GAP_SKIP,
+         repeats = definition->overlap == DEFINITION_OVERLAP_TWICE;
+    other.gap = skips ? DEFINITION_GAP_RUN_AFTER : DEFINITION_GAP_SKIP;
+    other.overlap = repeats ? DEFINITION_OVERLAP_ONCE : DEFINITION_OVERLAP_TWICE;
+    size_t as_is = count_around(definition, change), otherwise = count_around(&other, change);
+    if (as_is == otherwise || otherwise == SIZE_MAX)
+        return "no due time is affected";
+    if (change->after.utc_offset_s > change->before.utc_offset_s)
+        return skips ? "runs in the skipped interval are dropped (gap: skip)"
+                     : "runs in the skipped interval start right after the jump (gap: run-after)";
+    return repeats ? "runs in the repeated interval happen twice (overlap: twice)"
+                   : "runs in the repeated interval happen only once (overlap: once)";
+}
+
+// Returns true if DST changes can affect the job, that is, if it has a cron trigger or a blackout. Intervals
+// are not affected.
+static bool follows_clock(const struct definition *definition)
+{
+    return due_count_kind(definition, DEFINITION_CRON) || definition->blackout_count;
+}
+
+static json_t *list_changes(const struct definition *definition, const struct zone *zone, int64_t now_ms,
+                            bool is_silent)
+{
+    json_t *list = json_array();
+    struct dst_note_change change;
+    int64_t at_s = now_ms / 1000;
+    while (dst_note_next_change(zone, at_s, &change) && change.at_s < now_ms / 1000 + 366 * 24 * 3600) {
+        char when[DST_NOTE_TEXT_SIZE];
+        const char *what = describe_change(definition, &change);
+        dst_note_print_change(&change, when);
+        json_array_append_new(list, json_pack("{s:o, s:s, s:s}", "at", document_time(change.at_s * 1000),
+                                              "change", when, "effect", what));
+        if (!is_silent)
+            wrap_field("  clock   ", "%s: %s", when, what);
+        at_s = change.at_s;
+    }
+    return list;
+}
+
+// ---- one job ----
+
+// Returns the next due times as a JSON array, and prints them unless `is_json`. Those that fall in a blackout
+// are also appended to `ret_blackouts`.
+static json_t *list_times(const struct preview *preview, const struct definition *definition, bool is_json,
+                          json_t *ret_blackouts)
+{
+    json_t *list = json_array();
+    int64_t now_ms = clock_wall_ms(), due_ms = now_ms;
+    char buffer[PREVIEW_WHY_ROOM];
+    const char *never = preview_why_never(preview, definition, now_ms, buffer);
+    for (int i = 0; i < CHECK_NEXT_COUNT && preview_next(preview, due_ms, &due_ms); i++) {
+        if (!is_json)
+            preview_print(preview, i ? "        " : "  next  ", due_ms, now_ms);
+        json_array_append_new(list, document_time(due_ms));
+        if (preview_blackout_end_ms(preview, due_ms))
+            json_array_append_new(ret_blackouts, document_time(due_ms));
+    }
+    if (!is_json && never)
+        wrap_field(json_array_size(list) ? "  but     " : "  next    ", "never: %s", never);
+    else if (!is_json && json_array_size(list) && json_array_size(list) == json_array_size(ret_blackouts))
+        wrap_field("          ", "%s", preview_outside(preview, preview->zone.zone, due_ms).text);
+    return list;
+}
+
+static json_t *list_triggers(const struct definition *definition, const struct preview *preview, bool is_json)
+{
+    json_t *list = json_array();
+    for (size_t i = 0; i < definition->trigger_count; i++) {
+        char words[EXPLAIN_TEXT_SIZE] = "";
+        trigger_view_explain(definition, i, preview->zone.zone, words);
+        json_array_append_new(list, document_text(words));
+        if (!is_json)
+            wrap_field(i ? "  or      " : "  when    ", "%s", words);
+    }
+    return list;
+}
+
+static void print_where(const struct definition *definition)
+{
+    CLEANUP(buffer_deinit) struct buffer words = {0};
+    job_text_where(definition, &words);
+    wrap_field("  where   ", "%s", (const char *)words.data);
+}
+
+static json_t *check_job(const struct definition *definition, bool is_json)
+{
+    struct preview preview;
+    struct preview_error error;
+    char job[NAME_JOB_ROOM], modifiers[EXPLAIN_TEXT_SIZE] = "", parts[JOB_SPREAD_TEXT_ROOM];
+    int64_t now_ms = clock_wall_ms();
+    name_join_job(definition->namespace_name, definition->name, job);
+    if (preview_open_definition(definition, is_json ? NULL : job_time_zone_name(definition), &preview,
+                                &error))
+        return NULL; // the error was reported when the file was read
+    if (!is_json)
+        print_line("%s", name_short_job(job));
+    json_t *object = json_object(), *blackouts = json_array();
+    json_object_set_new(object, "job", json_string(name_short_job(job)));
+    json_object_set_new(object, "when", list_triggers(definition, &preview, is_json));
+    trigger_view_modifiers(definition, modifiers);
+    json_object_set_new(object, "but", document_text_or_null(modifiers));
+    if (modifiers[0] && !is_json)
+        wrap_field("  but     ", "%s", modifiers);
+    job_spread_explain(&definition->parts, parts);
+    json_object_set_new(object, "runs", document_text_or_null(parts));
+    if (parts[0] && !is_json)
+        wrap_field("  runs    ", "%s", parts);
+    if (definition_chooses_nodes(definition) && !is_json)
+        print_where(definition);
+    json_object_set_new(object, "next", list_times(&preview, definition, is_json, blackouts));
+    json_object_set_new(object, "in_blackout", blackouts);
+    char buffer[PREVIEW_WHY_ROOM];
+    json_object_set_new(object, "never",
+                        document_text_or_null(preview_why_never(&preview, definition, now_ms, buffer)));
+    json_object_set_new(object, "clock_changes",
+                        preview.due_count ? list_changes(definition, preview.zone.zone, now_ms,
+                                                         is_json || !follows_clock(definition))
+                                          : json_array());
+    preview_close(&preview);
+    return object;
+}
+
+// ---- clashes: many jobs due at the same time ----
+
+struct instant_of_job {
+    int64_t due_ms;
+    size_t job;
+};
+
+struct clash {
+    int64_t due_ms;
+    size_t first, count; // range in the sorted array of due times
+    size_t times;        // how often this set of jobs is due together
+};
+
+static int compare_instants(const void *a, const void *b)
+{
+    const struct instant_of_job *left = a, *right = b;
+    if (left->due_ms != right->due_ms)
+        return left->due_ms < right->due_ms ? -1 : 1;
+    return (left->job > right->job) - (left->job < right->job);
+}
+
+static size_t collect_times(const struct job_set *set, struct instant_of_job *instants)
+{
+    int64_t now_ms = clock_wall_ms();
+    size_t count = 0, share = CHECK_TIME_COUNT_MAX / MAX_OF(set->job_count, (size_t)1);
+    for (size_t i = 0; i < set->job_count; i++) {
+        struct preview preview;
+        struct preview_error error;
+        int64_t due_ms = now_ms;
+        if (set->jobs[i].definition.jitter_ms ||
+            preview_open_definition(&set->jobs[i].definition, NULL, &preview, &error))
+            continue; // jobs with jitter are already spread out
+        for (size_t k = 0; k < share && preview_next(&preview, due_ms, &due_ms) &&
+                           due_ms < now_ms + CHECK_CLASH_DAYS * DAY_MS;
+             k++)
+            instants[count++] = (struct instant_of_job){due_ms, i};
+        preview_close(&preview);
+    }
+    qsort(instants, count, sizeof *instants, compare_instants);
+    return count;
+}
+
+static bool is_same_clash(const struct instant_of_job *instants, const struct clash *a, const struct clash *b)
+{
+    for (size_t i = 0; i < a->count; i++)
+        if (a->count != b->count || instants[a->first + i].job != instants[b->first + i].job)
+            return false;
+    return true;
+}
+
+// Finds times at which more than `max` jobs are due, counting each set of jobs once. Returns how many were
+// found, at most CHECK_CLASH_SHOWN.
+static size_t find_clashes(const struct instant_of_job *instants, size_t count, size_t max,
+                           struct clash clashes[CHECK_CLASH_SHOWN])
+{
+    size_t found = 0;
+    for (size_t first = 0, end; first < count; first = end) {
+        size_t known = 0;
+        for (end = first; end < count && instants[end].due_ms == instants[first].due_ms;)
+            end++;
+        struct clash clash = {instants[first].due_ms, first, end - first, 1};
+        while (known < found && !is_same_clash(instants, &clashes[known], &clash))
+            known++;
+        if (clash.count <= max)
+            continue;
+        if (known < found)
+            clashes[known].times++;
+        else if (found < CHECK_CLASH_SHOWN)
+            clashes[found++] = clash;
+    }
+    return found;
+}
+
+static json_t *list_clash(const struct job_set *set, const struct instant_of_job *instants,
+                          const struct clash *clash)
+{
+    json_t *names = json_array();
+    for (size_t i = 0; i < clash->count; i++) {
+        const struct definition *definition = &set->jobs[instants[clash->first + i].job].definition;
+        char job[NAME_JOB_ROOM];
+        name_join_job(definition->namespace_name, definition->name, job);
+        json_array_append_new(names, json_string(name_short_job(job)));
+    }
+    return names;
+}
+
+static void print_clash(const struct clash *clash, const json_t *names)
+{
+    char utc[INSTANT_TEXT_SIZE], some[CHECK_NAMES_SHOWN * (NAME_JOB_ROOM + 2) + 8] = "";
+    struct phrase phrase;
+    phrase_init(&phrase, some, sizeof some);
+    for (size_t i = 0; i < MIN_OF(json_array_size(names), (size_t)CHECK_NAMES_SHOWN); i++)
+        phrase_add(&phrase, "%s%s", i ? ", " : "", json_string_value(json_array_get(names, i)));
+    instant_print(clash->due_ms, utc);
+    wrap_field("clash: ", "%zu jobs are due at the same time, %s and %zu more times within %d days: %s%s",
+               clash->count, utc, clash->times - 1, (int)CHECK_CLASH_DAYS, some,
+               clash->count > CHECK_NAMES_SHOWN ? " ..." : "");
+}
+
+static json_t *check_clashes(const struct job_set *set, size_t max, bool is_json)
+{
+    json_t *list = json_array();
+    struct clash clashes[CHECK_CLASH_SHOWN];
+    struct instant_of_job *instants = base_alloc(CHECK_TIME_COUNT_MAX, sizeof *instants);
+    size_t found = find_clashes(instants, collect_times(set, instants), max, clashes);
+    for (size_t i = 0; i < found; i++) {
+        json_t *jobs = list_clash(set, instants, &clashes[i]);
+        if (!is_json)
+            print_clash(&clashes[i], jobs);
+        json_array_append_new(list, json_pack("{s:o, s:o, s:I}", "at", document_time(clashes[i].due_ms),
+                                              "jobs", jobs, "times", (json_int_t)clashes[i].times));
+    }
+    if (found && !is_json)
+        print_line("       spread them: H for the minute (`H 3 * * *`), or `jitter: 5m`");
+    free(instants);
+    return list;
+}
+
+// ---- the command ----
+
+// Fails if the jobs in the files form a dependency cycle. Jobs already in the fleet are not considered.
+static int check_cycles(const struct job_set *set)
+{
+    CLEANUP(cycle_deinit) struct cycle cycle = {0};
+    char chain[CYCLE_TEXT_ROOM];
+    const char *job;
+    for (size_t i = 0; i < set->job_count; i++)
+        cycle_add(&cycle, &set->jobs[i].definition);
+    return cycle_find_any(&cycle, &job, chain) ? cycle_refuse(job, chain) : COMMAND_DONE;
+}
+
+static void check_all(const struct job_set *set, size_t max, bool is_json)
+{
+    json_auto_t *jobs = json_array();
+    for (size_t i = 0; i < set->job_count; i++) {
+        json_array_append_new(jobs, check_job(&set->jobs[i].definition, is_json));
+        if (!is_json)
+            printf("\n");
+    }
+    json_auto_t *clashes = check_clashes(set, max, is_json);
+    if (is_json)
+        document_print(json_pack("{s:O, s:O}", "items", jobs, "clashes", clashes));
+    else
+        print_line("%s, all fine%s", print_count(set->job_count, "job").text,
+                   json_array_size(clashes) ? " except for the clashes" : "");
+}
+
+int commands_check(const struct command_line *line)
+{
+    const struct job_schema_context context = {.user = "nobody", .now_ms = clock_wall_ms()};
+    CLEANUP(job_set_deinit) struct job_set set = {0};
+    uint32_t max = CHECK_CLASH_DEFAULT;
+    RETURN_IF_ERROR(option_count(line, "clash", 1000000, &max));
+    for (size_t i = 0; i < line->argument_count; i++)
+        RETURN_IF_ERROR(job_set_add_file(&set, line->arguments[i], &context));
+    RETURN_IF_ERROR(check_cycles(&set));
+    job_set_warn_of_groups(&set);
+    check_all(&set, max, command_line_has(line, "json"));
+    return COMMAND_DONE;
+}

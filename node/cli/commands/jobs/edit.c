@@ -1,0 +1,246 @@
+// the `edit` and `set` commands: change one job, in an editor or through options, and sign the result as its
+// next version.
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "crdt/scope.h"
+#include "node/cli/validate/dependency_cycle.h"
+#include "node/cli/validate/resource_demand.h"
+#include "node/cli/client/job_view.h"
+#include "node/cli/validate/preflight_warnings.h"
+#include "node/cli/client/session.h"
+#include "node/cli/commands.h"
+#include "node/cli/jobfile/add_options.h"
+#include "node/cli/jobfile/diff.h"
+#include "node/cli/jobfile/job_change.h"
+#include "node/cli/jobfile/job_set.h"
+#include "node/cli/jobfile/job_yaml.h"
+#include "node/cli/jobfile/preview.h"
+#include "node/cli/jobfile/set_options.h"
+#include "node/cli/output/print.h"
+#include "node/os/clock.h"
+
+struct editing {
+    bool is_json;
+    struct session *session;
+    struct job_view *view; // the version being edited
+    char path[64];         // temporary file; kept on failure so that the user's edits are not lost
+    struct job_change_base base;
+    struct buffer before; // owned: the job's YAML before the change
+    struct job_set set;   // owned: the job as parsed after the change
+};
+
+static int write_text(struct editing *editing)
+{
+    static const char HEAD[] =
+        "# Save and quit to sign this as the next version. Quit without changes to cancel.\n"
+        "katydid: 1\njobs:\n";
+    snprintf(editing->path, sizeof editing->path, "/tmp/katydid-edit-XXXXXX.yaml");
+    int file = mkstemps(editing->path, (int)strlen(".yaml"));
+    bool is_written = file >= 0 && dprintf(file, "%s%.*s", HEAD, (int)editing->before.size,
+                                           (const char *)editing->before.data) > 0;
+    if (file >= 0)
+        close(file);
+    return is_written ? COMMAND_DONE : print_failure("%s: %s", editing->path, strerror(errno));
+}
+
+// Runs the user's editor on the temporary file. Uses the shell, because $VISUAL or $EDITOR may include
+// options.
+static int run_editor(const struct editing *editing)
+{
+    const char *editor = getenv("VISUAL");
+    char line[1024];
+    if (!editor || !*editor)
+        editor = getenv("EDITOR");
+    if (!editor || !*editor)
+        editor = "vi";
+    snprintf(line, sizeof line, "%s %s", editor, editing->path);
+    fflush(stdout);
+    int status = system(line);
+    if (status == -1 || !WIFEXITED(status) || WEXITSTATUS(status) != 0)
+        return print_failure("the editor `%s` failed; nothing was changed, your text is in %s", editor,
+                             editing->path);
+    return COMMAND_DONE;
+}
+
+static int read_back(struct editing *editing)
+{
+    const struct definition *base = &editing->view->signed_.definition;
+    struct job_schema_context context = {.user_hint = "`user` is missing", .now_ms = clock_wall_ms()};
+    RETURN_IF_ERROR(job_set_add_file(&editing->set, editing->path, &context));
+    if (editing->set.job_count != 1 || !job_set_has_job(&editing->set, base->namespace_name, base->name))
+        return print_failure("%s: the file must contain %s and no other job; a job cannot be renamed",
+                             editing->path, name_short_job(editing->view->job));
+    return COMMAND_DONE;
+}
+
+// Fails, printing a diff, if another version of the job was signed while the editor was open.
+static int check_base(struct editing *editing)
+{
+    CLEANUP(job_view_close) struct job_view now = {0};
+    int status = job_view_open(&editing->session->client, &editing->session->trust, editing->view->job, &now);
+    if (status == COMMAND_DONE && !hash_equal(&now.signed_.id.hash, &editing->view->signed_.id.hash)) {
+        status = print_failure(
+            "%s was changed by %s meanwhile (version %llu); nothing was changed, your text is in %s",
+            name_short_job(now.job), now.signed_.signer, (unsigned long long)now.signed_.definition.version,
+            editing->path);
+        CLEANUP(buffer_deinit) struct buffer theirs = {0};
+        job_yaml_print(&now.signed_.definition, name_short_job(now.job), &theirs);
+        diff_print(buffer_view(&editing->before), buffer_view(&theirs), stderr);
+    }
+    return status;
+}
+
+static void print_result(const struct editing *editing, const struct definition *definition, bool is_changed)
+{
+    const char *name = name_short_job(editing->view->job);
+    CLEANUP(buffer_deinit) struct buffer after = {0};
+    job_yaml_print(definition, name, &after);
+    if (editing->is_json) {
+        document_print(json_pack("{s:s, s:o, s:b}", "name", name, "version",
+                                 document_number(definition->version), "changed", is_changed));
+    } else if (is_changed) {
+        print_line("changed %s (version %llu)", name, (unsigned long long)definition->version);
+        diff_print(buffer_view(&editing->before), buffer_view(&after), stdout);
+    } else {
+        print_line("unchanged %s", name);
+    }
+}
+
+// Returns true, and prints "unchanged", if there is nothing to sign. An identical job must still be signed
+// again if its signer is no longer authorized.
+static bool is_unchanged(const struct editing *editing, const struct definition *definition)
+{
+    const struct trust_definition *before = &editing->view->signed_;
+    bool is_same =
+        before->permission == PERMISSION_GRANTED && job_change_is_none(definition, &before->definition);
+    if (is_same)
+        print_result(editing, &before->definition, false);
+    return is_same;
+}
+
+// Warns if the changed job cannot run. Invalidates `editing->view`.
+static void warn_preflight(struct editing *editing, const struct definition *definition)
+{
+    CLEANUP(prospect_deinit) struct prospect prospect = {0};
+    char job[NAME_JOB_ROOM];
+    memcpy(job, editing->view->job, sizeof job);
+    prospect_check_local(&prospect, editing->session, definition);
+    prospect_check_remote(&prospect, editing->session, definition);
+    session_notice_problem(editing->session, job);
+}
+
+static int sign_and_put(struct editing *editing, struct definition *definition)
+{
+    struct signer *signer = &editing->session->signer;
+    RETURN_IF_ERROR(sign_check(signer, SCOPE_DEFINE, definition->namespace_name, definition->user));
+    job_change_set_next(definition, &editing->base, sign_stamp(signer));
+    sign_definition(signer, definition, session_add(editing->session));
+    RETURN_IF_ERROR(session_put(editing->session));
+    print_result(editing, definition, true);
+    warn_preflight(editing, definition);
+    return COMMAND_DONE;
+}
+
+static int check_fleet(struct session *session, const struct definition *definition)
+{
+    RETURN_IF_ERROR(cycle_check(session, definition));
+    return demand_check(session, definition);
+}
+
+static int apply_edits(struct editing *editing)
+{
+    int status = read_back(editing);
+    if (status != COMMAND_DONE) {
+        print_notice("nothing was changed; your text is in %s: fix it and use `katydid apply`",
+                     editing->path);
+        return status;
+    }
+    struct job_schema_job *job = &editing->set.jobs[0];
+    job_change_keep_anchors(job, &editing->view->signed_.definition);
+    if (is_unchanged(editing, &job->definition))
+        return COMMAND_DONE;
+    RETURN_IF_ERROR(check_base(editing));
+    status = check_fleet(editing->session, &job->definition);
+    if (status != COMMAND_DONE)
+        print_notice("your text is in %s", editing->path);
+    return status == COMMAND_DONE ? sign_and_put(editing, &job->definition) : status;
+}
+
+static int edit(const struct command_line *line, struct editing *editing)
+{
+    (void)line;
+    RETURN_IF_ERROR(write_text(editing));
+    RETURN_IF_ERROR(run_editor(editing));
+    RETURN_IF_ERROR(apply_edits(editing));
+    unlink(editing->path);
+    return COMMAND_DONE;
+}
+
+// Fails if the schedule was changed to one that is never due, so that a mistyped time cannot replace a
+// working one.
+static int check_future(const struct definition *definition, const struct definition *before)
+{
+    const struct hash wanted = definition_schedule(definition), present = definition_schedule(before);
+    char buffer[PREVIEW_WHY_ROOM], text[ADD_OPTIONS_TEXT_ROOM];
+    struct preview preview;
+    struct preview_error error;
+    if (hash_equal(&wanted, &present) || preview_open_definition(definition, NULL, &preview, &error))
+        return COMMAND_DONE;
+    const char *why = preview_why_never(&preview, definition, clock_wall_ms(), buffer);
+    preview_close(&preview);
+    if (!why)
+        return COMMAND_DONE;
+    add_options_reword(why, text);
+    return print_failure("never due: %s; nothing was changed", text);
+}
+
+static int set(const struct command_line *line, struct editing *editing)
+{
+    const struct definition *before = &editing->view->signed_.definition;
+    struct job_schema_job job;
+    RETURN_IF_ERROR(set_options_read(line, before, &editing->set.arena, &job));
+    if (is_unchanged(editing, &job.definition))
+        return COMMAND_DONE;
+    RETURN_IF_ERROR(check_future(&job.definition, before));
+    RETURN_IF_ERROR(check_fleet(editing->session, &job.definition));
+    return sign_and_put(editing, &job.definition);
+}
+
+static int change(const struct command_line *line, int (*how)(const struct command_line *, struct editing *))
+{
+    CLEANUP(session_close) struct session session = {0};
+    struct editing editing = {
+        .is_json = command_line_has(line, "json"), .session = &session, .view = &session.view};
+    int status = session_open_job(line, SCOPE_DEFINE, &session);
+    if (status == COMMAND_DONE) {
+        job_view_base(&session.trust, &session.view, &editing.base);
+        job_yaml_print(&session.view.signed_.definition, name_short_job(session.view.job), &editing.before);
+        status = how(line, &editing);
+    }
+    buffer_deinit(&editing.before);
+    job_set_deinit(&editing.set);
+    return status;
+}
+
+int commands_edit(const struct command_line *line)
+{
+    return change(line, edit);
+}
+
+int commands_set(const struct command_line *line)
+{
+    bool has_change = line->has_rest;
+    for (size_t i = 0; i < line->value_count; i++) {
+        const char *option = line->values[i].option->name;
+        has_change |= add_options_key_of(option).key || strcmp(option, "unset") == 0;
+    }
+    if (!has_change)
+        return print_usage(
+            "specify what to change, like --daily 04:00; `katydid help set` lists the options");
+    return change(line, set);
+}

@@ -1,0 +1,223 @@
+// the `jobs` command: prints one line per job, starting with those that need attention.
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "node/cli/client/last_run.h"
+#include "node/cli/client/queues.h"
+#include "node/cli/client/session.h"
+#include "node/cli/commands.h"
+#include "node/cli/output/grid.h"
+#include "node/cli/output/queue_row.h"
+#include "node/calendar/text/job_text.h"
+#include "node/os/clock.h"
+#include "node/io/json/reply_json.h"
+#include "proto/reason/reason.h"
+
+enum { REASON_BESIDE_SIZE_MAX = 8 }; // fits "exit 127"; a longer reason goes in the notes column
+
+enum rank { RANK_FAILED, RANK_STUCK, RANK_OK };
+
+struct row {                // one table row; its strings live in the list's arena
+    struct control_job job; // only the name, owner, problem and non-pointer fields are valid
+    const char *when, *where, *reason;
+    enum rank rank;
+    size_t index;
+    bool has_running; // running on any node; `job.running` is local only and includes frozen runs
+    const struct control_queue_entry *waiting; // the job's first queued or frozen run, or NULL if none
+};
+
+struct list {
+    struct zone_file zone;
+    struct arena texts;
+    struct row *rows; // owned
+    size_t count, capacity;
+    json_t *indexes;     // maps each full job name to its index
+    json_t *documents;   // JSON output, or NULL when printing a table
+    json_t *unreachable; // names of unreachable nodes
+    struct queues queues;
+};
+
+static const char *copy_text(struct list *list, const char *text)
+{
+    return arena_text(&list->texts, bytes_of_text(text));
+}
+
+static enum rank rank_of(const struct control_job *job)
+{
+    if (last_run_failed(job) && (!job->paused || job->problem[0]))
+        return RANK_FAILED;
+    return job->problem[0] ? RANK_STUCK : RANK_OK;
+}
+
+static void add_row(struct list *list, const struct job_view *view)
+{
+    CLEANUP(buffer_deinit) struct buffer when = {0}, where = {0};
+    struct row *row = APPEND(list->rows, list->count, list->capacity);
+    job_text_when(&view->signed_.definition,
+                  &(struct job_text_reader){list->zone.zone, list->zone.name, clock_wall_ms(), false}, &when);
+    job_text_where(&view->signed_.definition, &where);
+    *row = (struct row){.job = *view->row,
+                        .when = copy_text(list, (const char *)when.data),
+                        .where = copy_text(list, (const char *)where.data),
+                        .reason = "",
+                        .rank = rank_of(view->row),
+                        .index = list->count};
+    row->job.job = copy_text(list, view->job);
+    row->job.owner = copy_text(list, view->row->owner);
+    row->job.problem = copy_text(list, view->row->problem);
+}
+
+static int add_job(void *context, const struct job_view *view)
+{
+    struct list *list = context;
+    json_object_set_new(list->indexes, view->job, document_number(json_object_size(list->indexes)));
+    if (list->documents)
+        json_array_append_new(list->documents, reply_json(&view->reply, NULL));
+    else
+        add_row(list, view);
+    return COMMAND_DONE;
+}
+
+static void add_turn(struct list *list, const struct control_queue_entry *turn)
+{
+    const json_t *number = json_object_get(list->indexes, turn->job);
+    size_t index = (size_t)json_integer_value(number);
+    if (!number)
+        return;
+    if (list->documents)
+        json_array_append_new(json_object_get(json_array_get(list->documents, index), "queue"),
+                              reply_json_turn(turn));
+    else if (turn->state == CONTROL_RUNNING)
+        list->rows[index].has_running = true;
+    else if (!list->rows[index].waiting)
+        list->rows[index].waiting = turn;
+}
+
+// Adds queue entries to the jobs. A job row does not say on which node its runs are waiting, so all nodes are
+// queried, once for the whole table.
+static void add_turns(const struct client *client, struct list *list)
+{
+    queues_fetch_extra(client, "", NULL, 0, &list->queues);
+    for (size_t i = 0; i < json_array_size(list->documents); i++)
+        json_object_set_new(json_array_get(list->documents, i), "queue", json_array());
+    for (size_t i = 0; i < list->queues.turn_count; i++)
+        add_turn(list, &list->queues.turns[i]);
+}
+
+static void add_reasons(struct client *client, struct list *list)
+{
+    uint64_t until_ms = clock_now_ms() + LAST_RUN_TIMEOUT_MS;
+    for (size_t i = 0; i < list->count; i++)
+        if (list->rows[i].rank == RANK_FAILED && !list->rows[i].job.problem[0]) {
+            const struct last_run last = last_run_fetch(client, list->rows[i].job.job, until_ms);
+            list->rows[i].reason = copy_text(list, last.reason);
+        }
+}
+
+// Returns true if the job's last result may be out of date: its owner did not reply, or it has no owner
+// because a node is offline.
+static bool is_unknown(const struct list *list, const struct control_job *job)
+{
+    if (job->owner[0])
+        return json_object_get(list->unreachable, job->owner) != NULL;
+    return json_object_size(list->unreachable) && reason_find(job->problem, REASON_NODE_OFFLINE);
+}
+
+static void add_last(const struct list *list, const struct row *row, struct grid *grid)
+{
+    const struct control_job *job = &row->job;
+    bool has_reason = row->reason[0] && strlen(row->reason) <= REASON_BESIDE_SIZE_MAX;
+    if (row->has_running || (job->running && !row->waiting))
+        grid_add_colour(grid, "running", TERMINAL_BLUE);
+    else if (row->waiting)
+        grid_add_colour(grid, turn_state(row->waiting), turn_colour(row->waiting));
+    else if (is_unknown(list, job))
+        grid_add_colour(grid, "?", TERMINAL_YELLOW);
+    else if (job->last_due_ms)
+        grid_add_colour(
+            grid,
+            print_format("%s %s%s%s", ledger_status_text(job->last_status),
+                         print_relative(MIN_OF(job->last_due_ms, clock_wall_ms()), clock_wall_ms()).text,
+                         has_reason ? ", " : "", has_reason ? row->reason : "")
+                .text,
+            terminal_colour_of(job->last_status));
+    else
+        grid_add(grid, "-");
+}
+
+static void add_cells(const struct list *list, const struct row *row, struct grid *grid)
+{
+    const struct control_job *job = &row->job;
+    grid_add(grid, name_short_job(job->job));
+    grid_add(grid, row->when);
+    grid_add(grid, row->where);
+    add_last(list, row, grid);
+    if (job->paused)
+        grid_add_colour(grid, "paused", TERMINAL_YELLOW);
+    else
+        grid_add(grid, job->next_ms ? print_relative(job->next_ms, clock_wall_ms()).text : "-");
+    if (job->problem[0])
+        grid_add_colour(grid, reason_text(job->problem).text, TERMINAL_RED);
+    else if (row->waiting)
+        grid_add(grid, turn_sentence(row->waiting, clock_wall_ms()).text);
+    else
+        grid_add(grid, strlen(row->reason) > REASON_BESIDE_SIZE_MAX ? row->reason : "");
+}
+
+static int compare_rows(const void *left, const void *right)
+{
+    const struct row *a = left, *b = right;
+    return a->rank != b->rank ? (int)a->rank - (int)b->rank : (a->index > b->index) - (a->index < b->index);
+}
+
+static void print_rows(struct list *list)
+{
+    static const char *const HEADINGS[] = {"~JOB", "~?WHEN", "~?WHERE", "LAST", "NEXT", ""};
+    CLEANUP(grid_deinit) struct grid grid = {0};
+    grid_init(&grid, HEADINGS, COUNT_OF(HEADINGS));
+    grid.is_last_below = true;
+    qsort(list->rows, list->count, sizeof *list->rows, compare_rows);
+    for (size_t i = 0; i < list->count; i++)
+        add_cells(list, &list->rows[i], &grid);
+    grid_print(&grid, stdout);
+}
+
+static int fetch_jobs(struct session *session, struct list *list)
+{
+    const struct control_reply *end = &session->client.end;
+    int status = job_view_each(&session->client, &session->trust, add_job, list);
+    if ((status != COMMAND_DONE && status != COMMAND_PARTIAL) || !json_object_size(list->indexes))
+        return status;
+    for (size_t i = 0; i < end->unreachable_count; i++)
+        json_object_set_new(list->unreachable, end->unreachable[i], json_true());
+    add_turns(&session->client, list);
+    add_reasons(&session->client, list);
+    return status;
+}
+
+int commands_jobs(const struct command_line *line)
+{
+    CLEANUP(session_close) struct session session = {0};
+    struct list list = {.zone = zone_file_local(),
+                        .texts.ceiling = SIZE_MAX,
+                        .indexes = json_object(),
+                        .documents = command_line_has(line, "json") ? json_array() : NULL,
+                        .unreachable = json_object()};
+    int status = session_open(line, &session);
+    if (status == COMMAND_DONE)
+        status = fetch_jobs(&session, &list);
+    if (list.documents && (status == COMMAND_DONE || status == COMMAND_PARTIAL))
+        document_print(json_incref(list.documents));
+    else if (list.count)
+        print_rows(&list);
+    else if (status == COMMAND_DONE)
+        print_notice("no jobs yet; `katydid help add` shows how to create one");
+    json_decref(list.indexes);
+    json_decref(list.documents);
+    json_decref(list.unreachable);
+    queues_deinit(&list.queues);
+    arena_deinit(&list.texts);
+    free(list.rows);
+    return status;
+}

@@ -1,0 +1,398 @@
+// the `notify` command: manages alert channels. A channel is a job that runs `notify send`.
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "crdt/scope.h"
+#include "node/cli/client/session.h"
+#include "node/cli/client/trigger_view.h"
+#include "node/cli/commands.h"
+#include "node/cli/commands/jobs/run.h"
+#include "node/cli/notify/channel.h"
+#include "node/cli/notify/delivery.h"
+#include "node/cli/output/grid.h"
+#include "node/cli/output/local_time.h"
+#include "node/cli/output/print.h"
+#include "node/os/clock.h"
+#include "node/os/file.h"
+#include "proto/reason/reason.h"
+
+enum {
+    TEST_WITHIN_MS = 30 * 1000,
+    TO_WIDTH = 32, // column width
+    LAST_WIDTH = 48,
+    ROW_COUNT = 8, // recent runs searched for the last finished one
+};
+
+// ---- the result of a channel's run ----
+
+struct sending {
+    enum ledger_status status; // 0 if there is no finished run
+    int64_t at_ms;
+    char node[NAME_ROOM];
+    // Last output line of `send`, or else the run's reason
+    char message[DELIVERY_ANSWER_ROOM + LETTER_TITLE_ROOM];
+    struct print_text answer, title; // of the delivered message; "" if none was sent
+};
+
+// Reads the tab-separated line that `send` prints after a delivery: a label, the receiver's answer, the
+// title.
+static void read_delivery(struct sending *sending)
+{
+    const char *first = strchr(sending->message, '\t'), *last = strrchr(sending->message, '\t');
+    if (sending->status != LEDGER_OK || first == last)
+        return;
+    sending->answer = print_format("%.*s", (int)(last - first - 1), first + 1);
+    sending->title = print_format("%s", last + 1);
+    AUTO_FREE char *said = print_new("sent (%s): %s", sending->answer.text, sending->title.text);
+    snprintf(sending->message, sizeof sending->message, "%s", said);
+}
+
+// Sends `request` and fills `ret` from the newest finished run in the reply.
+static void find_sending(struct client *client, const struct control_request *request, struct sending *ret)
+{
+    static const char OURS[] = "katydid: ";
+    struct control_reply reply;
+    struct control_run end = {0};
+    CLEANUP(buffer_deinit) struct buffer line = {0};
+    *ret = (struct sending){0};
+    client_send(client, request);
+    while (client_next(client, CONTROL_REPLY_RUN, &reply)) {
+        if (ret->status || !reply.is.run.status)
+            continue;
+        end = reply.is.run;
+        *ret = (struct sending){.status = end.status, .at_ms = end.ended_ms ? end.ended_ms : end.last_due_ms};
+        snprintf(ret->node, sizeof ret->node, "%s", end.node);
+        reason_copy(ret->message, sizeof ret->message, reason_text(end.reason).text);
+    }
+    if (end.output_bytes)
+        letter_find_tail(client, &end.run, 1, &line);
+    if (line.size > strlen(OURS) && memcmp(line.data, OURS, strlen(OURS)) == 0)
+        buffer_drop_front(&line, strlen(OURS));
+    if (line.size)
+        snprintf(ret->message, sizeof ret->message, "%.*s", (int)line.size, (const char *)line.data);
+    read_delivery(ret);
+}
+
+static json_t *sending_document(const struct sending *sending)
+{
+    if (!sending->status)
+        return json_null();
+    return json_pack("{s:o, s:o, s:o, s:o}", "outcome", document_outcome(sending->status), "at",
+                     document_time(sending->at_ms), "node", document_text_or_null(sending->node), "said",
+                     document_text(sending->message));
+}
+
+// ---- the list ----
+
+struct listing {
+    struct listed {
+        char job[NAME_JOB_ROOM];
+        struct buffer to; // owned
+        struct print_text subjects;
+        bool is_paused;
+    } * items; // owned
+    size_t count, capacity;
+};
+
+static struct print_text describe_trigger(const struct definition_trigger *trigger)
+{
+    bool has_jobs = trigger->changes & DEFINITION_OF_JOBS,
+         has_machines = trigger->changes & DEFINITION_OF_MACHINES;
+    if (trigger->kind != DEFINITION_NEWS)
+        return print_format("heartbeat every %s", print_duration((int64_t)trigger->period_ms).text);
+    return print_format("%s%s%s",
+                        !has_jobs            ? ""
+                        : trigger->job_count ? "some jobs"
+                                             : "jobs",
+                        has_jobs && has_machines ? ", " : "", has_machines ? "machines" : "");
+}
+
+static int collect_channel(void *context, const struct job_view *view)
+{
+    struct listing *listing = context;
+    const struct definition *definition = &view->signed_.definition;
+    if (!channel_is(definition))
+        return COMMAND_DONE;
+    struct listed *item = APPEND(listing->items, listing->count, listing->capacity);
+    *item = (struct listed){.subjects = describe_trigger(&definition->triggers[0]),
+                            .is_paused = view->row->paused};
+    memcpy(item->job, view->job, sizeof item->job);
+    destination_show(definition->standard_input, &item->to);
+    return COMMAND_DONE;
+}
+
+static struct print_text shorten(const char *text, int width)
+{
+    return strlen(text) > (size_t)width ? print_format("%.*s...", width - 3, text) : print_format("%s", text);
+}
+
+static void add_row(struct grid *grid, const struct listed *item, const struct sending *last)
+{
+    const struct print_text at =
+        local_time_short(zone_file_local().zone, last->at_ms / 60000 * 60000, clock_wall_ms());
+    const char *said = last->title.text[0] ? last->title.text : last->message;
+    grid_add(grid, definition_channel_name(item->job));
+    grid_add(grid, shorten((const char *)item->to.data, TO_WIDTH).text);
+    grid_add(grid, item->is_paused ? "nothing: paused" : item->subjects.text);
+    if (!last->status)
+        grid_add(grid, "-");
+    else
+        grid_add_colour(
+            grid,
+            shorten(print_format("%s %s, %s", ledger_status_text(last->status), at.text, said).text,
+                    LAST_WIDTH)
+                .text,
+            terminal_colour_of(last->status));
+}
+
+static void print_listing(const struct command_line *line, struct client *client,
+                          const struct listing *listing)
+{
+    static const char *const HEADINGS[] = {"NAME", "TO", "ALERTS FOR", "LAST"};
+    json_auto_t *items = json_array();
+    CLEANUP(grid_deinit) struct grid grid = {0};
+    grid_init(&grid, HEADINGS, COUNT_OF(HEADINGS));
+    for (const struct listed *item = listing->items; item && item < listing->items + listing->count; item++) {
+        struct sending last;
+        find_sending(client,
+                     &(struct control_request){.kind = CONTROL_RUNS, .job = item->job, .limit = ROW_COUNT},
+                     &last);
+        add_row(&grid, item, &last);
+        json_array_append_new(
+            items, json_pack("{s:s, s:o, s:s, s:b, s:o}", "name", definition_channel_name(item->job), "to",
+                             document_text((const char *)item->to.data), "hears", item->subjects.text,
+                             "paused", item->is_paused, "last", sending_document(&last)));
+    }
+    if (command_line_has(line, "json"))
+        document_print(json_pack("{s:O}", "items", items));
+    else if (listing->count)
+        grid_print(&grid, stdout);
+    else
+        print_line("no alert channels; add one with `katydid notify add phone https://ntfy.sh/TOPIC`");
+}
+
+static int list(const struct command_line *line)
+{
+    CLEANUP(session_close) struct session session = {0};
+    struct listing listing = {0};
+    int status = session_open(line, &session);
+    if (status == COMMAND_DONE)
+        status = job_view_each(&session.client, &session.trust, collect_channel, &listing);
+    if (status == COMMAND_DONE)
+        print_listing(line, &session.client, &listing);
+    for (size_t i = 0; i < listing.count; i++)
+        buffer_deinit(&listing.items[i].to);
+    free(listing.items);
+    return status;
+}
+
+// ---- test, add, rm ----
+
+static int open_channel(const struct command_line *line, struct session *session)
+{
+    char job[NAME_JOB_ROOM];
+    *session = (struct session){0};
+    RETURN_IF_ERROR(channel_job_name(command_line_argument(line, 1), job));
+    RETURN_IF_ERROR(session_open_signing(line, session));
+    return session_find_job(session, job);
+}
+
+static int open_existing(const struct command_line *line, struct session *session)
+{
+    RETURN_IF_ERROR(open_channel(line, session));
+    if (!session->view.row)
+        return print_status(COMMAND_NOT_FOUND, "there is no channel %s; `katydid notify` lists them",
+                            command_line_argument(line, 1));
+    return COMMAND_DONE;
+}
+
+// Sends a test alert as a manual run of the channel, so that it takes the same path as a real alert: from a
+// node of the fleet, as the channel's user.
+static int send_test(const struct command_line *line, struct session *session)
+{
+    const char *name = definition_channel_name(session->view.job);
+    struct record_id request_id;
+    struct sending test;
+    if (session->view.row->paused)
+        return print_failure("%s is paused; `katydid resume %s` first", name, session->view.job);
+    RETURN_IF_ERROR(sign_check(&session->signer, SCOPE_TRIGGER, DEFINITION_CHANNELS, NULL));
+    RETURN_IF_ERROR(run_request_now(session, TEST_WITHIN_MS, &request_id));
+    session->client.no_timeout = true;
+    session->client.awaited = "the test to be sent";
+    find_sending(
+        &session->client,
+        &(struct control_request){.kind = CONTROL_WAIT, .run = print_hex(&request_id, HASH_SIZE).text},
+        &test);
+    if (!test.status)
+        return client_end(&session->client);
+    if (command_line_has(line, "json"))
+        document_print(json_pack("{s:s, s:o}", "name", name, "test", sending_document(&test)));
+    else if (test.status == LEDGER_OK)
+        print_line("sent a test to %s, from %s: %s", name, test.node,
+                   test.answer.text[0] ? test.answer.text : "ok");
+    if (test.status == LEDGER_OK)
+        return COMMAND_DONE;
+    return print_failure(
+        "%s cannot send%s%s: %s; fix that and run `katydid notify test %s`, or repeat `notify add`", name,
+        test.node[0] ? " from " : "", test.node, test.message, name);
+}
+
+static int test(const struct command_line *line)
+{
+    CLEANUP(session_close) struct session session = {0};
+    RETURN_IF_ERROR(open_existing(line, &session));
+    return send_test(line, &session);
+}
+
+// Creates or updates a channel. An updated channel remembers which alerts it has already sent.
+static int put_channel(struct session *session, struct job_schema_job *job)
+{
+    struct job_change_base base;
+    char name[NAME_JOB_ROOM];
+    const struct job_view *view = &session->view;
+    memcpy(name, view->job, sizeof name);
+    if (view->row && !channel_is(&view->signed_.definition))
+        return print_failure("job %s exists and is not a channel; choose another name", name);
+    RETURN_IF_ERROR(sign_check(&session->signer, SCOPE_DEFINE, DEFINITION_CHANNELS, job->definition.user));
+    if (view->row) {
+        job_view_base(&session->trust, view, &base);
+        job_change_keep_anchors(job, base.definition);
+        job_change_set_next(&job->definition, &base, sign_stamp(&session->signer));
+    } else {
+        job_change_set_first(&job->definition, view->dead_life + 1, sign_stamp(&session->signer));
+    }
+    sign_definition(&session->signer, &job->definition, session_add(session));
+    RETURN_IF_ERROR(session_put(session));
+    return session_find_job(session, name);
+}
+
+static void print_added(const struct definition *definition)
+{
+    char hears[EXPLAIN_TEXT_SIZE];
+    struct destination destination;
+    trigger_view_explain(definition, 0, zone_file_local().zone, hears);
+    if (definition->triggers[0].kind == DEFINITION_NEWS)
+        print_line("%s gets alerts for: %s", definition->name, hears);
+    else
+        print_line("%s sends a %s while any node of the fleet is running", definition->name,
+                   describe_trigger(definition->triggers).text);
+    if (definition->node[0])
+        print_line("note  nothing is sent while %s is offline; use --where to let several nodes send",
+                   definition->node);
+    if (!destination_parse(definition->standard_input, &destination) && destination.has_password)
+        print_line("note  every node can read the password; use file:/path to keep it on the sending nodes");
+}
+
+static int add(const struct command_line *line)
+{
+    CLEANUP(session_close) struct session session = {0};
+    CLEANUP(arena_deinit) struct arena arena = {0};
+    struct job_schema_job job;
+    bool is_json = command_line_has(line, "json");
+    RETURN_IF_ERROR(channel_read(line, &arena, &job));
+    RETURN_IF_ERROR(open_channel(line, &session));
+    RETURN_IF_ERROR(put_channel(&session, &job));
+    if (!is_json)
+        print_added(&job.definition);
+    if (session.view.row && !command_line_has(line, "no-test"))
+        RETURN_IF_ERROR(send_test(line, &session));
+    else if (is_json)
+        document_print(json_pack("{s:s, s:n}", "name", job.definition.name, "test"));
+    return COMMAND_DONE;
+}
+
+static int remove_channel(const struct command_line *line)
+{
+    struct session session;
+    char job[NAME_JOB_ROOM];
+    struct command_line of_job = *line;
+    int status = open_existing(line, &session);
+    memcpy(job, session.view.job, sizeof job);
+    session_close(&session);
+    of_job.arguments = (const char *[]){job};
+    of_job.argument_count = 1;
+    return status == COMMAND_DONE ? commands_rm(&of_job) : status;
+}
+
+// ---- send ----
+
+static int read_destination(const struct command_line *line, struct destination *ret_destination)
+{
+    CLEANUP(buffer_deinit) struct buffer input = {0};
+    const char *signed_ = command_line_argument(line, 1);
+    int outcome = file_read(STDIN_FILENO, DESTINATION_ROOM, &input);
+    buffer_add_u8(&input, 0);
+    char *to = (char *)input.data;
+    to[strcspn(to, "\n")] = 0;
+    const char *error = outcome ? strerror(-outcome) : destination_parse(to, ret_destination);
+    if (!error && ret_destination->kind == DESTINATION_EXEC && (!signed_ || strcmp(signed_, to) != 0))
+        error = "an exec: destination must also appear in the command";
+    return error ? print_failure("invalid destination: %s", error) : destination_resolve(ret_destination);
+}
+
+// Sends the message and prints the line that read_delivery expects, or the error.
+static int deliver(const struct destination *destination, const struct letter *letter)
+{
+    char answer[DELIVERY_ANSWER_ROOM];
+    if (!letter->title[0]) {
+        print_line("nothing to send: the subject of the alert no longer exists");
+        return COMMAND_DONE;
+    }
+    if (!delivery_send(destination, letter, answer))
+        return print_failure("%s", answer);
+    AUTO_FREE char *line = print_new(
+        "sent\t%s\t%s\n", answer, destination->kind == DESTINATION_HEARTBEAT ? "a heartbeat" : letter->title);
+    print_lines(bytes_of_text(line));
+    return COMMAND_DONE;
+}
+
+static int send_alert(const struct command_line *line)
+{
+    const char *job = getenv("KATYDID_JOB"), *encoded = getenv("KATYDID_NEWS");
+    struct destination destination;
+    CLEANUP(client_close) struct client client = {0};
+    CLEANUP(letter_deinit) struct letter letter = {0};
+    struct hash cause;
+    struct news news;
+    if (!job || !definition_channel_name(job) ||
+        (encoded && (!hex_decode(encoded, cause.b, sizeof cause.b) || !news_decode(&cause, &news))))
+        return print_usage("`notify send` is run by channels; use `katydid notify test NAME` to try one");
+    RETURN_IF_ERROR(read_destination(line, &destination));
+    RETURN_IF_ERROR(client_open(line, &client));
+    RETURN_IF_ERROR(letter_write(&client, encoded ? &news : NULL, definition_channel_name(job), &letter));
+    client_close(&client); // delivery can be slow and needs no connection
+    return deliver(&destination, &letter);
+}
+
+static const char *find_option_of_add(const struct command_line *line)
+{
+    for (size_t i = 0; i < line->command->option_count; i++)
+        if (command_line_has(line, line->command->options[i].name))
+            return line->command->options[i].name;
+    return NULL;
+}
+
+int commands_notify(const struct command_line *line)
+{
+    static const struct {
+        const char *name, *usage;
+        size_t count_min, count_max; // allowed number of arguments
+        int (*run)(const struct command_line *line);
+    } KINDS[] = {{"list", "", 0, 1, list},
+                 {"add", " add NAME TO", 3, 3, add},
+                 {"test", " test NAME", 2, 2, test},
+                 {"rm", " rm NAME", 2, 2, remove_channel},
+                 {"send", " send [exec:PATH]", 1, 2, send_alert}};
+    const char *what = line->argument_count ? command_line_argument(line, 0) : "list";
+    for (size_t i = 0; i < COUNT_OF(KINDS); i++) {
+        if (strcmp(what, KINDS[i].name) != 0)
+            continue;
+        if (line->argument_count < KINDS[i].count_min || line->argument_count > KINDS[i].count_max)
+            return print_usage("usage: katydid notify%s", KINDS[i].usage);
+        if (KINDS[i].run != add && find_option_of_add(line))
+            return print_usage("--%s applies only to `notify add`", find_option_of_add(line));
+        return KINDS[i].run(line);
+    }
+    return print_usage("notify %.40s: expected add, test or rm, or no argument to list the channels", what);
+}

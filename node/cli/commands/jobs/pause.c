@@ -1,0 +1,116 @@
+// the `pause`, `resume` and `rm` commands.
+#include <string.h>
+
+#include "crdt/scope.h"
+#include "node/cli/options/option.h"
+#include "node/cli/client/session.h"
+#include "node/cli/commands.h"
+#include "node/cli/output/print.h"
+#include "node/cli/output/typed_time.h"
+#include "node/calendar/trigger_error.h"
+#include "node/os/clock.h"
+
+static int put_and_print(const struct command_line *line, struct session *session, const char *what,
+                         struct record_id id)
+{
+    const char *name = name_short_job(session->view.job);
+    RETURN_IF_ERROR(session_put(session));
+    if (session->is_printing)
+        return COMMAND_DONE;
+    if (command_line_has(line, "json"))
+        document_print(
+            json_pack("{s:s, s:s, s:o}", "name", name, "done", what, "record", document_hex(&id, sizeof id)));
+    else
+        print_line("%s %s", what, name);
+    return COMMAND_DONE;
+}
+
+// Signs and submits a pause record for the session's job. A record that lifts other pauses is a resume.
+static int put_pause(const struct command_line *line, struct session *session, struct pause *pause)
+{
+    const struct definition *definition = &session->view.signed_.definition;
+    pause->life = definition->life;
+    pause->stamp = sign_stamp(&session->signer);
+    memcpy(pause->namespace_name, definition->namespace_name, NAME_ROOM);
+    memcpy(pause->name, definition->name, NAME_ROOM);
+    struct record_id id = sign_pause(&session->signer, pause, session_add(session));
+    return put_and_print(line, session, pause->lift_count ? "resumed" : "paused", id);
+}
+
+// Reads the end of the pause from --until TIME or --for DUR. With neither, the pause lasts until the job is
+// resumed.
+static int read_end(const struct command_line *line, int64_t *ret_until_ms)
+{
+    const char *length = command_line_find(line, "for");
+    struct trigger_error error;
+    uint64_t length_ms = 0;
+    if (!length)
+        return option_future(line, "until", ret_until_ms);
+    if (command_line_has(line, "until"))
+        return print_usage("--until cannot be combined with --for");
+    if (!typed_time_parse_duration(length, &length_ms, &error))
+        return print_usage("--for %s: %s", length, error.text);
+    if (length_ms == 0)
+        return print_usage("--for %s: must be greater than 0; use a duration like 90s or 5m", length);
+    *ret_until_ms = clock_wall_ms() + (int64_t)length_ms;
+    return COMMAND_DONE;
+}
+
+int commands_pause(const struct command_line *line)
+{
+    CLEANUP(session_close) struct session session = {0};
+    struct pause pause = {.note = command_line_find(line, "note")};
+    RETURN_IF_ERROR(read_end(line, &pause.until_ms));
+    RETURN_IF_ERROR(session_open_job(line, SCOPE_PAUSE, &session));
+    return put_pause(line, &session, &pause);
+}
+
+// Collects the ids of the job's known pauses. A resume lifts only these, so a concurrent pause from another
+// node stays in effect.
+static int collect_pauses(const struct session *session, struct hash ids[LIMIT_LIFTED_PAUSE_COUNT_MAX],
+                          size_t *ret_count)
+{
+    const struct control_job *row = session->view.row;
+    *ret_count = 0;
+    for (size_t i = 0; i < row->pause_count && i < LIMIT_LIFTED_PAUSE_COUNT_MAX; i++) {
+        struct trust_pause pause;
+        RETURN_IF_ERROR(trust_open_pause(&session->trust, session->view.job, row->pauses[i], &pause));
+        ids[(*ret_count)++] = pause.id.hash;
+        trust_close_pause(&pause);
+    }
+    return COMMAND_DONE;
+}
+
+int commands_resume(const struct command_line *line)
+{
+    CLEANUP(session_close) struct session session = {0};
+    struct hash ids[LIMIT_LIFTED_PAUSE_COUNT_MAX];
+    size_t count = 0;
+    RETURN_IF_ERROR(session_open_job(line, SCOPE_PAUSE, &session));
+    RETURN_IF_ERROR(collect_pauses(&session, ids, &count));
+    // An automatic pause (circuit breaker or halted rollout) has no pause record, and the job's owner may be
+    // unreachable. A resume that lists the definition's id lifts such a pause.
+    const struct definition *definition = &session.view.signed_.definition;
+    if (count == 0 && (definition->pause_after || definition->parts.kind == PARTS_ROLLING))
+        ids[count++] = session.view.signed_.id.hash;
+    if (count == 0) {
+        print_notice("%s is not paused; nothing was done", name_short_job(session.view.job));
+        if (session.is_printing)
+            sign_print(NULL, 0);
+    } else {
+        RETURN_IF_ERROR(put_pause(line, &session, &(struct pause){.lifts = ids, .lift_count = count}));
+    }
+    return COMMAND_DONE;
+}
+
+int commands_rm(const struct command_line *line)
+{
+    CLEANUP(session_close) struct session session = {0};
+    RETURN_IF_ERROR(session_open_job(line, SCOPE_DEFINE, &session));
+    const struct definition *definition = &session.view.signed_.definition;
+    struct removal removal = {.life = definition->life + 1, .stamp = sign_stamp(&session.signer)};
+    memcpy(removal.namespace_name, definition->namespace_name, NAME_ROOM);
+    memcpy(removal.name, definition->name, NAME_ROOM);
+    struct record_id id = sign_removal(&session.signer, &removal, session_add(&session));
+    return put_and_print(line, &session, "removed", id);
+}

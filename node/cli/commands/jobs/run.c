@@ -1,0 +1,420 @@
+// the `run` and `cancel` commands. Each signs a request that the job's owner executes once.
+#include <assert.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "crdt/scope.h"
+#include "node/cli/client/job_view.h"
+#include "node/cli/options/option.h"
+#include "node/cli/options/run_options.h"
+#include "node/cli/client/run_ref.h"
+#include "node/cli/client/session.h"
+#include "node/cli/command_line.h"
+#include "node/cli/commands.h"
+#include "node/cli/commands/jobs/run.h"
+#include "node/cli/jobfile/job_time.h"
+#include "node/cli/jobfile/preview.h"
+#include "node/cli/output/task_rows.h"
+#include "node/cli/output/print.h"
+#include "node/calendar/due.h"
+#include "node/calendar/trigger.h"
+#include "node/ledger/occurrence.h"
+#include "node/ledger/retry.h"
+#include "node/core/triggers/backfill.h"
+#include "node/os/clock.h"
+#include "node/io/json/reply_json.h"
+#include "proto/record/change.h"
+#include "proto/reason/reason.h"
+
+#define WITHIN_MS_DEFAULT (10LL * 60 * 1000)
+#define WITHIN_MS_MAX     (7LL * 24 * 3600 * 1000)
+
+static int read_within(const struct command_line *line, uint64_t *ret_ms)
+{
+    RETURN_IF_ERROR(option_duration(line, "within", ret_ms));
+    if (*ret_ms == 0 || *ret_ms > WITHIN_MS_MAX)
+        return print_usage("--within %s: must be greater than 0 and at most 7d",
+                           command_line_find(line, "within"));
+    return COMMAND_DONE;
+}
+
+// Builds a request for the job in `view`. A deleted job may still have active runs, so the request then names
+// its last incarnation.
+static struct order new_request(enum order_action action, const struct job_view *view, uint64_t within_ms)
+{
+    struct order order = {.action = action};
+    order.life = view->row ? view->signed_.definition.life : view->dead_life - 1;
+    if (!name_split_job(view->job, order.namespace_name, order.name))
+        assert(false);
+    order.not_before_ms = clock_wall_ms();
+    order.not_after_ms = order.not_before_ms + (int64_t)within_ms;
+    return order;
+}
+
+static int put_request(struct session *session, struct order *order, struct record_id *ret_id)
+{
+    clock_entropy(order->random, sizeof order->random);
+    order->stamp = sign_stamp(&session->signer);
+    *ret_id = sign_order(&session->signer, order, session_add(session));
+    return session_put(session);
+}
+
+int run_request_now(struct session *session, uint64_t within_ms, struct record_id *ret_id)
+{
+    struct order order = new_request(ORDER_RUN, &session->view, within_ms);
+    return put_request(session, &order, ret_id);
+}
+
+// ---- run --from --until: backfill the due times of a past range ----
+
+enum {
+    ROW_COUNT_MAX = 10000, // most runs examined for --missing
+    ORDER_COUNT_MAX = 100, // most ranges of due times requested at once
+};
+
+struct backfill {
+    struct preview preview;
+    int64_t from_ms, until_ms;
+    struct past_due {
+        int64_t due_ms;
+        bool is_wanted;
+    } dues[BACKFILL_COUNT_MAX]; // in ascending order
+    size_t count;
+};
+
+static int read_time(const struct command_line *line, const char *option, const struct zone *zone,
+                     int64_t *ret_ms)
+{
+    const struct typed_time_context context = {zone, clock_wall_ms(), TYPED_TIME_PAST};
+    if (!command_line_has(line, option))
+        return print_usage("--%s is missing: a range needs both --from and --until", option);
+    return option_time(line, option, &context, ret_ms);
+}
+
+static int read_range(const struct command_line *line, struct backfill *backfill)
+{
+    if (command_line_has(line, "wait"))
+        return print_usage("--wait works only for a single run; follow a range with `katydid runs`");
+    RETURN_IF_ERROR(read_time(line, "from", backfill->preview.zone.zone, &backfill->from_ms));
+    RETURN_IF_ERROR(read_time(line, "until", backfill->preview.zone.zone, &backfill->until_ms));
+    if (backfill->until_ms < backfill->from_ms)
+        return print_usage("--until is before --from");
+    if (backfill->until_ms > clock_wall_ms())
+        return print_usage("--until is in the future; future due times run on schedule");
+    if (backfill->until_ms % 1000 == 0) // include the whole second, because `runs` shows no milliseconds
+        backfill->until_ms = MIN_OF(backfill->until_ms + 999, clock_wall_ms());
+    return COMMAND_DONE;
+}
+
+static uint64_t count_dues(const struct backfill *backfill)
+{
+    uint64_t count = 0;
+    int64_t last_ms;
+    for (size_t i = 0; i < backfill->preview.due_count; i++)
+        count += trigger_count_between(due_trigger(backfill->preview.dues[i]), backfill->from_ms - 1,
+                                       backfill->until_ms, UINT32_MAX, &last_ms);
+    return count;
+}
+
+static bool next_due(const struct backfill *backfill, int64_t after_ms, int64_t *ret_due_ms)
+{
+    int64_t due_ms, first_ms = INT64_MAX;
+    for (size_t i = 0; i < backfill->preview.due_count; i++)
+        if (trigger_next(due_trigger(backfill->preview.dues[i]), after_ms, &due_ms))
+            first_ms = MIN_OF(first_ms, due_ms);
+    *ret_due_ms = first_ms;
+    return first_ms <= backfill->until_ms;
+}
+
+static int list_dues(const char *job, struct backfill *backfill)
+{
+    uint64_t count = count_dues(backfill);
+    int64_t due_ms = backfill->from_ms - 1;
+    if (count == 0)
+        return print_failure("%s was not due in that range", job);
+    if (count > BACKFILL_COUNT_MAX)
+        return print_failure("%s was due %llu times in that range; at most %d can be requested at once", job,
+                             (unsigned long long)count, BACKFILL_COUNT_MAX);
+    while (backfill->count < BACKFILL_COUNT_MAX && next_due(backfill, due_ms, &due_ms))
+        backfill->dues[backfill->count++] = (struct past_due){due_ms, true};
+    return COMMAND_DONE;
+}
+
+static void skip_succeeded(struct backfill *backfill, const struct control_run *row)
+{
+    bool is_of_schedule = row->trigger != OCCURRENCE_ORDER && !row->part_text[0];
+    for (size_t i = 0; is_of_schedule && row->status == LEDGER_OK && i < backfill->count; i++)
+        if (backfill->dues[i].due_ms >= row->due_ms && backfill->dues[i].due_ms <= row->last_due_ms)
+            backfill->dues[i].is_wanted = false;
+}
+
+// Implements --missing: deselects the due times that already have a successful run.
+static int find_missing(struct client *client, const char *job, struct backfill *backfill)
+{
+    const struct control_request request = {
+        .kind = CONTROL_RUNS, .job = job, .since_ms = backfill->from_ms, .limit = ROW_COUNT_MAX};
+    struct control_reply reply;
+    size_t rows = 0;
+    client_send(client, &request);
+    for (; client_next(client, CONTROL_REPLY_RUN, &reply); rows += !reply.is.run.is_part)
+        skip_succeeded(backfill, &reply.is.run);
+    if (client->end.exit_status != COMMAND_DONE && client->end.exit_status != COMMAND_PARTIAL)
+        return client_end(client);
+    if (client->end.exit_status == COMMAND_PARTIAL)
+        return print_failure("some nodes are unreachable, so the history is incomplete; omit --missing to "
+                             "run the whole range");
+    if (rows >= ROW_COUNT_MAX)
+        return print_failure("too many runs since then to find the missing ones; use a later --from");
+    return COMMAND_DONE;
+}
+
+static size_t count_ranges(const struct backfill *backfill)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < backfill->count; i++)
+        count += backfill->dues[i].is_wanted && (i == 0 || !backfill->dues[i - 1].is_wanted);
+    return count;
+}
+
+static int request_ranges(struct session *session, const struct backfill *backfill, struct order *order,
+                          json_t *ids, size_t *ret_count)
+{
+    struct record_id id;
+    for (size_t i = 0; i < backfill->count; i++) {
+        size_t first = i;
+        if (!backfill->dues[i].is_wanted)
+            continue;
+        while (i + 1 < backfill->count && backfill->dues[i + 1].is_wanted)
+            i++;
+        *ret_count += i + 1 - first;
+        order->from_ms = backfill->dues[first].due_ms;
+        order->until_ms = backfill->dues[i].due_ms;
+        RETURN_IF_ERROR(put_request(session, order, &id));
+        json_array_append_new(ids, document_hex(&id, sizeof id));
+    }
+    return COMMAND_DONE;
+}
+
+static int request_backfill(const struct command_line *line, struct session *session,
+                            const struct backfill *backfill, struct order *order)
+{
+    const char *job = name_short_job(session->view.job);
+    json_auto_t *ids = json_array();
+    size_t count = 0;
+    RETURN_IF_ERROR(request_ranges(session, backfill, order, ids, &count));
+    if (command_line_has(line, "json"))
+        document_print(json_pack("{s:s, s:I, s:O}", "name", job, "count", (json_int_t)count, "orders", ids));
+    else
+        print_line("requested %zu run%s of %s, one after another; `katydid runs %s` shows them", count,
+                   count == 1 ? "" : "s", job, job);
+    return COMMAND_DONE;
+}
+
+static void backfill_free(struct backfill **backfill)
+{
+    preview_close(&(*backfill)->preview);
+    free(*backfill);
+}
+
+// Backfills a past range. Signs one copy of the run request `order` for each contiguous range of due times;
+// with --missing there may be several.
+static int run_backfill(const struct command_line *line, struct session *session, struct order *order)
+{
+    const struct job_view *view = &session->view;
+    CLEANUP(backfill_free) struct backfill *backfill = base_alloc(1, sizeof *backfill);
+    struct preview_error error;
+    const struct definition *definition = &view->signed_.definition;
+    if (preview_open_definition(definition, job_time_zone_name(definition), &backfill->preview, &error))
+        return print_failure("trigger %zu: %s", error.index + 1, error.error.text);
+    RETURN_IF_ERROR(read_range(line, backfill));
+    RETURN_IF_ERROR(list_dues(name_short_job(view->job), backfill));
+    if (command_line_has(line, "missing"))
+        RETURN_IF_ERROR(find_missing(&session->client, view->job, backfill));
+    if (count_ranges(backfill) == 0)
+        print_notice("nothing is missing: every run in the range succeeded");
+    else if (count_ranges(backfill) > ORDER_COUNT_MAX)
+        return print_failure("the missing runs form %zu ranges; at most %d can be requested at once",
+                             count_ranges(backfill), ORDER_COUNT_MAX);
+    else
+        return request_backfill(line, session, backfill, order);
+    return COMMAND_DONE;
+}
+
+// ---- run ----
+
+static void print_end(const struct control_run *row, const struct part_rows *parts)
+{
+    struct print_text took = {""};
+    if (row->started_ms && row->ended_ms)
+        took = print_format(", took %s", print_duration(row->ended_ms - row->started_ms).text);
+    print_line("%s%s%s%s%s%s", ledger_status_text(row->status), row->reason[0] ? ": " : "",
+               reason_text(row->reason).text, row->node[0] ? ", on " : "", row->node, took.text);
+    part_rows_print(parts);
+    if (row->has_run && row->output_bytes)
+        print_line("log: katydid logs %s", print_hex(&row->run, 4).text);
+}
+
+static json_t *end_document(const struct control_run *row, const struct part_rows *parts)
+{
+    json_t *object = reply_json(&(struct control_reply){.kind = CONTROL_REPLY_RUN, .is.run = *row},
+                                "run,outcome,reason,reason_code,reason_clauses,node,exit_code");
+    if (parts->count)
+        json_object_set_new(object, "parts", part_rows_document(parts));
+    return object;
+}
+
+// Summarizes a job that runs on every node and so has one result per node. Adds each result to `parts` as a
+// task, and returns a row with the status of the first one that is not ok.
+static struct control_run summarize(const struct part_rows *ends, struct part_rows *parts,
+                                    struct reason *reason)
+{
+    const struct control_run *worst = ends->rows;
+    size_t ok_count = 0;
+    for (const struct control_run *end = ends->rows; end < ends->rows + ends->count; end++) {
+        struct control_run part = *end;
+        const struct print_text text = print_format("node %s", end->part_text);
+        part.part_text = text.text;
+        part_rows_add(parts, &part);
+        ok_count += end->status == LEDGER_OK;
+        if (worst->status == LEDGER_OK)
+            worst = end;
+    }
+    part_rows_sort(parts);
+    *reason = reason_make(REASON_TASKS_OK, ok_count, ends->count, "nodes");
+    return (struct control_run){.status = worst->status == LEDGER_OPEN ? LEDGER_LOST : worst->status,
+                                .reason = reason->packed,
+                                .node = "",
+                                .exit_code = -1};
+}
+
+static int show_end(const struct part_rows *ends, struct part_rows *parts, json_t *document)
+{
+    struct reason reason;
+    const struct control_run end = ends->count == 1 ? ends->rows[0] : summarize(ends, parts, &reason);
+    if (document)
+        json_object_update_new(document, end_document(&end, parts));
+    else
+        print_end(&end, parts);
+    return end.status == LEDGER_OK ? COMMAND_DONE : COMMAND_FAILED;
+}
+
+static int wait_for_end(struct client *client, const struct record_id *order, json_t *document)
+{
+    const struct print_text id = print_hex(order, HASH_SIZE);
+    struct control_reply reply;
+    CLEANUP(part_rows_deinit) struct part_rows ends = {0}, parts = {0};
+    client->no_timeout = true;
+    client_send(client, &(struct control_request){.kind = CONTROL_WAIT, .run = id.text});
+    while (client_next(client, CONTROL_REPLY_RUN, &reply)) {
+        struct control_run *row = &reply.is.run;
+        if (!row->is_part)
+            row->part_text = row->node[0] ? row->node : row->owner; // a run that never started has no node
+        part_rows_add(row->is_part ? &parts : &ends, row);
+    }
+    return ends.count ? show_end(&ends, &parts, document) : client_end(client);
+}
+
+static int run(const struct command_line *line, struct session *session, uint64_t within_ms)
+{
+    const struct job_view *view = &session->view;
+    bool is_json = command_line_has(line, "json");
+    struct order order = new_request(ORDER_RUN, view, within_ms);
+    struct order_options options;
+    struct record_id id;
+    RETURN_IF_ERROR(order_options_read(line, session, &options, &order));
+    if (command_line_has(line, "from") || command_line_has(line, "until") ||
+        command_line_has(line, "missing"))
+        return run_backfill(line, session, &order);
+    int status = put_request(session, &order, &id);
+    if (status != COMMAND_DONE || session->is_printing)
+        return status;
+    json_t *document = is_json ? json_pack("{s:s, s:o}", "name", name_short_job(view->job), "order",
+                                           document_hex(&id, sizeof id))
+                               : NULL;
+    if (command_line_has(line, "wait"))
+        status = wait_for_end(&session->client, &id, document);
+    else if (!is_json)
+        print_line("requested a run of %s; `katydid runs %s` shows it", name_short_job(view->job),
+                   name_short_job(view->job));
+    if (is_json)
+        document_print(document);
+    return status;
+}
+
+int commands_run(const struct command_line *line)
+{
+    CLEANUP(session_close) struct session session = {0};
+    uint64_t within_ms = WITHIN_MS_DEFAULT;
+    if (command_line_has(line, "print-records") &&
+        (command_line_has(line, "wait") || command_line_has(line, "from")))
+        return print_usage("--print-records cannot be combined with --wait or --from");
+    RETURN_IF_ERROR(read_within(line, &within_ms));
+    RETURN_IF_ERROR(session_open_job(line, SCOPE_TRIGGER, &session));
+    if (session.view.row->paused)
+        return print_failure("%s is paused; `katydid resume %s` first", name_short_job(session.view.job),
+                             name_short_job(session.view.job));
+    return run(line, &session, within_ms);
+}
+
+// ---- cancel ----
+
+static int cancel(const struct command_line *line, struct session *session, const struct run_id *target)
+{
+    const struct job_view *view = &session->view;
+    struct record_id record_id;
+    const struct print_text id = print_hex(target, target ? RUN_ID_SIZE : 0);
+    struct order order = new_request(ORDER_CANCEL, view, WITHIN_MS_DEFAULT);
+    if (target)
+        order.run = *target;
+    RETURN_IF_ERROR(put_request(session, &order, &record_id));
+    if (command_line_has(line, "json"))
+        document_print(json_pack("{s:s, s:o, s:o}", "name", name_short_job(view->job), "run",
+                                 document_text_or_null(id.text), "order",
+                                 document_hex(&record_id, sizeof record_id)));
+    else
+        print_line("requested cancellation of %s%s%.8s", name_short_job(view->job), target ? ", run " : "",
+                   id.text);
+    return COMMAND_DONE;
+}
+
+// Returns true if nothing is left to cancel. A finished run can still be cancelled if a retry is pending or
+// if it is a halted rollout.
+static bool has_ended(const struct control_run *row, const struct job_view *view)
+{
+    bool rolls = view->row && view->signed_.definition.parts.kind == PARTS_ROLLING;
+    if (row->part_count)
+        return row->ended_ms && !(rolls && row->status == LEDGER_FAILED);
+    return row->ended_ms && !(view->row && retry_is_wanted(&view->signed_.definition, row->attempt,
+                                                           row->status, row->ended_ms));
+}
+
+// Looks up the job to cancel and checks permission. A deleted job is accepted, because it may still have
+// active runs.
+static int open_job(struct session *session, const char *job)
+{
+    const struct job_view *view = &session->view;
+    char namespace_name[NAME_ROOM], name[NAME_ROOM];
+    RETURN_IF_ERROR(session_find_job(session, job));
+    if (!view->row && !view->dead_life)
+        return client_end(&session->client); // prints the agent's "not found" error
+    if (name_split_job(view->job, namespace_name, name))
+        RETURN_IF_ERROR(sign_check(&session->signer, SCOPE_TRIGGER, namespace_name, NULL));
+    return COMMAND_DONE;
+}
+
+int commands_cancel(const struct command_line *line)
+{
+    CLEANUP(session_close) struct session session = {0};
+    struct run_ref ref = {0};
+    struct control_run row = {0};
+    RETURN_IF_ERROR(session_open_signing(line, &session));
+    RETURN_IF_ERROR(run_ref_resolve(&session.client, command_line_argument(line, 0), &ref));
+    if (ref.run[0]) {
+        RETURN_IF_ERROR(run_ref_find(&session.client, &ref, &row));
+        snprintf(ref.job, sizeof ref.job, "%s", row.job);
+    }
+    RETURN_IF_ERROR(open_job(&session, ref.job));
+    if (has_ended(&row, &session.view))
+        return print_failure("run %s has already ended: %s", ref.run, ledger_status_text(row.status));
+    return cancel(line, &session, ref.run[0] ? &row.run : NULL);
+}

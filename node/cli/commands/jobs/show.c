@@ -1,0 +1,213 @@
+// the `show` command, which prints one job in detail, and `export`, which prints all jobs as a job file.
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "crdt/hlc_stamp.h"
+#include "node/cli/client/job_view.h"
+#include "node/cli/client/session.h"
+#include "node/cli/commands.h"
+#include "node/cli/jobfile/job_yaml.h"
+#include "node/cli/output/local_time.h"
+#include "node/cli/output/print.h"
+#include "node/cli/output/terminal.h"
+#include "node/cli/output/wrap.h"
+#include "node/os/clock.h"
+#include "node/io/json/reply_json.h"
+#include "proto/reason/reason.h"
+
+// ---- show ----
+
+static struct print_text describe_next(const struct control_job *row, const struct zone *zone, int64_t now_ms)
+{
+    if (row->paused || row->next_ms == 0)
+        return print_format(row->paused ? "paused" : "-");
+    return print_format("%s (%s)", local_time_short(zone, row->next_ms, now_ms).text,
+                        print_relative(row->next_ms, now_ms).text);
+}
+
+static struct print_text describe_last(const struct control_job *row, const struct zone *zone, int64_t now_ms)
+{
+    return print_format("%s %s", ledger_status_text(row->last_status),
+                        local_time_short(zone, row->last_due_ms, now_ms).text);
+}
+
+struct display {
+    const struct trust *trust;
+    const struct job_view *view;
+    struct zone_file zone;
+    int64_t now_ms;
+};
+
+static struct print_text time_of(const struct display *display, int64_t at_ms)
+{
+    return local_time_short(display->zone.zone, at_ms, display->now_ms);
+}
+
+// Prints a line, wrapping it only if it is too long, because whitespace is significant in a command.
+static void print_fitting(struct bytes line)
+{
+    AUTO_FREE char *text = print_new("%.*s", (int)line.size - 1, (const char *)line.data);
+    size_t indent = strspn(text, " ");
+    if (terminal_width(text) > terminal_columns(stdout))
+        wrap_line(print_format("%*s", (int)indent, "").text, text + indent, indent + 4);
+    else
+        print_lines(line);
+}
+
+static void print_definition(const struct definition *definition, const char *name)
+{
+    CLEANUP(buffer_deinit) struct buffer yaml = {0};
+    job_yaml_print_brief(definition, name, &yaml);
+    for (size_t at = 0, size; at < yaml.size; at += size) {
+        const uint8_t *end = memchr(yaml.data + at, '\n', yaml.size - at);
+        size = (size_t)(end - yaml.data) + 1 - at;
+        print_fitting(bytes_of(yaml.data + at, size));
+    }
+}
+
+static void print_signature(const struct display *display)
+{
+    const struct trust_definition *definition = &display->view->signed_;
+    wrap_field("signed    ", "by %s, %s (incarnation %llu, version %llu)%s%s", definition->signer,
+               time_of(display, stamp_wall_ms(definition->definition.stamp)).text,
+               (unsigned long long)definition->definition.life,
+               (unsigned long long)definition->definition.version,
+               definition->permission ? "; does not run: " : "",
+               definition->permission ? permission_text(definition->permission) : "");
+}
+
+static void print_pause(const struct display *display, const char *by, const struct pause *pause)
+{
+    wrap_field("paused    ", "by %s, %s%s%s%s%s", by, time_of(display, stamp_wall_ms(pause->stamp)).text,
+               pause->until_ms ? " until " : "",
+               pause->until_ms ? time_of(display, pause->until_ms).text : "", pause->note ? ": " : "",
+               pause->note ? pause->note : "");
+}
+
+static json_t *pause_document(const struct trust_pause *signed_)
+{
+    const struct pause *pause = &signed_->pause;
+    return json_pack("{s:o, s:o, s:o, s:o, s:o}", "id", document_hex(&signed_->id, sizeof signed_->id), "by",
+                     document_text(signed_->signer), "at", document_time(stamp_wall_ms(pause->stamp)),
+                     "until", document_time(pause->until_ms), "note", document_text_or_null(pause->note));
+}
+
+// Appends the job's pauses to the JSON array `list`, or prints them if `list` is NULL.
+static int show_pauses(const struct display *display, json_t *list)
+{
+    const struct control_job *row = display->view->row;
+    for (size_t i = 0; i < row->pause_count; i++) {
+        struct trust_pause pause;
+        RETURN_IF_ERROR(trust_open_pause(display->trust, display->view->job, row->pauses[i], &pause));
+        if (list)
+            json_array_append_new(list, pause_document(&pause));
+        else
+            print_pause(display, pause.signer, &pause.pause);
+        trust_close_pause(&pause);
+    }
+    return COMMAND_DONE;
+}
+
+static void print_conflict(const struct display *display, const struct trust_definition *other)
+{
+    wrap_field("conflict  ", "%s wrote another version %llu (%s), which is not in effect:", other->signer,
+               (unsigned long long)other->definition.version,
+               time_of(display, stamp_wall_ms(other->definition.stamp)).text);
+    print_definition(&other->definition, name_short_job(display->view->job));
+}
+
+static json_t *definition_document(const struct trust_definition *signed_, const char *name)
+{
+    CLEANUP(buffer_deinit) struct buffer yaml = {0};
+    job_yaml_print(&signed_->definition, name, &yaml);
+    return json_pack(
+        "{s:o, s:o, s:o, s:o, s:o}", "record", document_hex(&signed_->id, sizeof signed_->id), "version",
+        document_number(signed_->definition.version), "by", document_text(signed_->signer), "at",
+        document_time(stamp_wall_ms(signed_->definition.stamp)), "yaml", document_bytes(buffer_view(&yaml)));
+}
+
+// Appends the job's conflicting versions to the JSON array `list`, or prints them if `list` is NULL.
+static int show_conflicts(const struct display *display, json_t *list)
+{
+    const struct control_job *row = display->view->row;
+    for (size_t i = 0; i < row->conflict_count; i++) {
+        struct trust_definition other;
+        RETURN_IF_ERROR(trust_open_definition(display->trust, display->view->job, row->conflicts[i], &other));
+        if (list)
+            json_array_append_new(list, definition_document(&other, name_short_job(display->view->job)));
+        else
+            print_conflict(display, &other);
+        trust_close_definition(&other);
+    }
+    return COMMAND_DONE;
+}
+
+static void print_owners(const struct control_job *row)
+{
+    char keepers[256] = "";
+    for (size_t i = 0; i < row->keeper_count; i++) {
+        size_t used = strlen(keepers);
+        snprintf(keepers + used, sizeof keepers - used, "%s%s", i ? ", " : "", row->keepers[i]);
+    }
+    wrap_field("owner     ", "%s%s%s%s", row->owner[0] ? row->owner : "none",
+               keepers[0] ? " (history on " : "", keepers, keepers[0] ? ")" : "");
+}
+
+static int print_job(const struct display *display)
+{
+    const struct control_job *row = display->view->row;
+    print_definition(&display->view->signed_.definition, name_short_job(display->view->job));
+    printf("\n");
+    print_owners(row);
+    wrap_field("next      ", "%s", describe_next(row, display->zone.zone, display->now_ms).text);
+    if (row->last_due_ms)
+        wrap_field("last      ", "%s%s", describe_last(row, display->zone.zone, display->now_ms).text,
+                   row->running ? "; running now" : "");
+    print_signature(display);
+    if (row->problem[0])
+        wrap_field("problem   ", "%s", reason_text(row->problem).text);
+    RETURN_IF_ERROR(show_pauses(display, NULL));
+    return show_conflicts(display, NULL);
+}
+
+static int print_document(const struct display *display)
+{
+    json_auto_t *object = reply_json(&display->view->reply, NULL);
+    json_t *pauses = json_array(), *conflicts = json_array();
+    json_object_set_new(object, "definition",
+                        definition_document(&display->view->signed_, name_short_job(display->view->job)));
+    json_object_set_new(object, "pauses", pauses);
+    json_object_set_new(object, "conflicts", conflicts);
+    RETURN_IF_ERROR(show_pauses(display, pauses));
+    RETURN_IF_ERROR(show_conflicts(display, conflicts));
+    document_print(json_incref(object));
+    return COMMAND_DONE;
+}
+
+int commands_show(const struct command_line *line)
+{
+    CLEANUP(session_close) struct session session = {0};
+    RETURN_IF_ERROR(session_open_job(line, NULL, &session));
+    struct display display = {
+        .trust = &session.trust, .view = &session.view, .zone = zone_file_local(), .now_ms = clock_wall_ms()};
+    return command_line_has(line, "json") ? print_document(&display) : print_job(&display);
+}
+
+// ---- export: all jobs as YAML that `apply` reports as unchanged ----
+
+static int add_job(void *yaml, const struct job_view *view)
+{
+    job_yaml_print_brief(&view->signed_.definition, name_short_job(view->job), yaml);
+    return COMMAND_DONE;
+}
+
+int commands_export(const struct command_line *line)
+{
+    CLEANUP(session_close) struct session session = {0};
+    CLEANUP(buffer_deinit) struct buffer yaml = {0};
+    RETURN_IF_ERROR(session_open(line, &session));
+    RETURN_IF_ERROR(job_view_each(&session.client, &session.trust, add_job, &yaml));
+    job_yaml_print_file(buffer_view(&yaml), yaml.size > 0);
+    return COMMAND_DONE;
+}

@@ -1,0 +1,60 @@
+// job_facts.h - the facts that `doctor` collects about one job: its definition, status and recent history.
+//
+// Strings are allocated in the arena of struct checkup.
+#ifndef NODE_CLI_DOCTOR_JOB_FACTS_H
+#define NODE_CLI_DOCTOR_JOB_FACTS_H
+
+#include "node/cli/client/job_view.h"
+#include "node/cli/doctor/doctor_context.h"
+
+enum {
+    CHART_ROW_COUNT_MAX = 500, // maximum number of due times examined per job
+    CHART_LATE_MS = 2000,      // a start delayed by more than this is reported
+};
+
+struct chart {
+    const char *job, *name; // "namespace/name", and the short form that users type
+    const char *problem;    // why the job cannot run, as a packed reason, or "" if it can
+    const char *when;       // description of the job's schedule
+    bool is_paused;
+    bool has_failed;   // true if the last due time failed, by the rule of `status`
+    bool is_each;      // true if every node schedules and runs the job itself
+    bool is_spread;    // true if each due time runs on several nodes
+    bool has_shards;   // true if the job is sharded, so that its tasks do different work
+    bool replaces;     // true if a new due time replaces a run still in progress
+    bool has_conflict; // true if another version was saved concurrently
+    enum ledger_status last_status;
+    int64_t last_due_ms, next_ms;
+    uint64_t version, output_limit_bytes;
+    int64_t changed_ms; // when the current version was signed
+    uint32_t keep_runs;
+    const char **upstreams; // owned; jobs that must all succeed before this job becomes due
+    size_t upstream_count, upstream_capacity;
+
+    const struct chart *blocker;            // an upstream job that did not succeed, or NULL
+    const char *missing;                    // name of an upstream job that does not exist, or NULL
+    const struct chart *paused_upstream;    // an upstream job that is paused, or NULL
+    const struct control_queue_entry *turn; // queue entry of a waiting run of this job, or NULL
+    size_t alike_count;       // number of other jobs with the same problem, reported with this one
+    bool is_reported;         // true if the problem is reported together with another job's
+    bool is_suspect;          // true if the fleet's history has a run of this job to examine
+    struct control_run *rows; // owned; history, newest first; may go back beyond --since
+    size_t row_count, row_capacity;
+};
+
+void chart_init(struct chart *chart, struct checkup *checkup, const struct job_view *view);
+void chart_deinit(struct chart *chart);
+void chart_fetch_rows(struct chart *chart, struct checkup *checkup);
+
+// Returns true if the row is within the examined period, or is the job's latest failure, however old.
+bool chart_is_of_interest(const struct chart *chart, const struct checkup *checkup,
+                          const struct control_run *row);
+// Returns the run's start delay in ms beyond its due time and jitter, up to now if it has not started.
+// Returns 0 if lateness does not apply to this row.
+int64_t chart_late_ms(const struct control_run *row, int64_t now_ms);
+
+// These add a suggested `katydid why` or `katydid logs` command for the row to the most recent finding.
+void chart_advise_why(const struct chart *chart, struct checkup *checkup, const struct control_run *row);
+void chart_advise_logs(struct checkup *checkup, const struct control_run *row);
+
+#endif

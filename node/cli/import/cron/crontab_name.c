@@ -1,0 +1,102 @@
+#include "node/cli/import/cron/crontab_name.h"
+
+#include <ctype.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "proto/base/name.h"
+
+enum { WORD_ROOM = 64 };
+
+static const char GAPS[] = " \t\"'", ENDS[] = ";&|(){}`\n";
+
+// Space-separated patterns. A setup command is skipped with its arguments. After a wrapper, the search
+// continues with the wrapped command.
+static const char SETUP_COMMANDS[] =
+    "cd test [ [[ command which type hash sleep . source export set umask for "
+    "case fi done exit true : pgrep pidof";
+static const char WRAPPERS[] =
+    "if then else elif while until do ! exec env nice ionice chrt sudo doas time timeout "
+    "nohup setsid chronic cronic run-one flock busybox systemd-cat";
+static const char INTERPRETERS[] =
+    "sh bash dash ash zsh ksh php php?.? php? python python? python?.* perl ruby node";
+static const char WITH_VALUE[] = "-u -g -d -t"; // options of sudo, php, systemd-cat that take a value
+
+static bool is_among(const char *word, const char *patterns)
+{
+    char pattern[WORD_ROOM];
+    for (size_t size; *patterns; patterns += size + (patterns[size] == ' ')) {
+        size = strcspn(patterns, " ");
+        snprintf(pattern, sizeof pattern, "%.*s", (int)size, patterns);
+        if (name_glob(pattern, word))
+            return true;
+    }
+    return false;
+}
+
+// Reads the next word of a simple command, without any directory prefix. Returns false at the end of the
+// command.
+static bool next_word(const char **at, char ret_word[WORD_ROOM], bool *ret_is_operand)
+{
+    const char *start = *at + strspn(*at, GAPS), *end = start, *base = start;
+    for (; *end && !strchr(GAPS, *end) && !strchr(ENDS, *end); end++)
+        if (*end == '/' && end[1] && !strchr(GAPS, end[1]))
+            base = end + 1;
+    size_t size = (size_t)(end - start);
+    *ret_is_operand = *start != '-' && !memchr(start, '=', size) && !memchr(start, '>', size) &&
+                      strspn(start, "0123456789.") + (size > 1) < size;
+    snprintf(ret_word, WORD_ROOM, "%.*s", (int)MIN_OF(end - base, WORD_ROOM - 1), base);
+    *at = end;
+    return size > 0;
+}
+
+// Finds the program that one simple shell command runs. Returns false if there is only setup (cd, test), a
+// wrapper or inline code; `ret_word` is then a fallback name, or empty.
+static bool find_program(const char **at, char ret_word[WORD_ROOM])
+{
+    char word[WORD_ROOM];
+    bool is_operand, skips = false;
+    ret_word[0] = '\0';
+    while (next_word(at, word, &is_operand)) {
+        if (is_among(word, "-e -r -c") && is_among(ret_word, "perl ruby node php* python*"))
+            return false; // inline script code follows
+        bool is_program = strcmp(word, ".") == 0 || (is_operand && !skips);
+        skips =
+            is_among(word, WITH_VALUE) || (is_program ? strcmp(word, "flock") == 0 : skips && !is_operand);
+        if (!is_program)
+            continue;
+        memcpy(ret_word, word, WORD_ROOM);
+        if (is_among(word, ". source"))
+            (void)next_word(at, ret_word, &is_operand);
+        if (!is_among(word, WRAPPERS) && !is_among(word, INTERPRETERS))
+            return !is_among(word, SETUP_COMMANDS);
+    }
+    return false;
+}
+
+static void find_word(const char *command, char ret_word[WORD_ROOM])
+{
+    char word[WORD_ROOM];
+    ret_word[0] = '\0';
+    while (*(command += strspn(command, " \t;&|(){}`\n"))) {
+        bool is_found = find_program(&command, word);
+        if (is_found || (word[0] && !is_among(word, "fi done exit")))
+            memcpy(ret_word, word, WORD_ROOM);
+        if (is_found)
+            return;
+        command += strcspn(command, ";&|\n");
+    }
+}
+
+void crontab_name(const char *command, char *ret_name, size_t size)
+{
+    char word[WORD_ROOM];
+    size_t length = 0;
+    find_word(command, word);
+    for (const char *c = word; *c && length + 1 < size; c++)
+        if ((unsigned char)*c < 0x80 && (isalnum((unsigned char)*c) || (length && strchr("._-", *c))))
+            ret_name[length++] = *c;
+    ret_name[length] = '\0';
+    if (!length)
+        snprintf(ret_name, size, "job");
+}

@@ -1,0 +1,277 @@
+#include "node/cli/import/systemd/unit_command.h"
+
+#include <pwd.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "node/cli/import/systemd/unit_value.h"
+#include "node/cli/import/import_text.h"
+#include "proto/base/text.h"
+
+#define NAME_LETTERS "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_"
+
+struct line {
+    const char *key;
+    const char *prefixes;                        // systemd's prefix characters, from "-+!:@"
+    const char *words[LIMIT_ARGUMENT_COUNT_MAX]; // final arguments; incomplete if `is_late`
+    size_t count;
+    struct buffer shell; // the arguments, quoted for the shell
+    bool is_late;        // uses a variable that is known only at run time
+    const char *problem;
+};
+
+struct script {
+    struct carried_job *job;
+    struct unit_file *service;
+    struct arena *arena;
+    bool has_files;     // has EnvironmentFile=, so no variable is known at import
+    struct line *lines; // owned
+    size_t count, capacity;
+    size_t size_bytes; // total size of the lines read so far
+};
+
+// ---- variables ----
+
+static const char *find_variable(const struct script *script, const char *name)
+{
+    return script->has_files ? NULL : carried_find_variable(script->job, name);
+}
+
+static bool is_name(const char *text, size_t size)
+{
+    return size && strspn(text, NAME_LETTERS) == size && !strchr("0123456789", *text);
+}
+
+// Appends an argument in both forms. `plain` is NULL if the argument needs shell expansion.
+static void add_word(struct line *line, const char *plain, const char *for_shell)
+{
+    if (line->count == COUNT_OF(line->words) ||
+        line->shell.size + strlen(for_shell) > LIMIT_DEFINITION_SIZE_MAX) {
+        line->problem = "the arguments are too many or too long for a job";
+        return;
+    }
+    buffer_add_text(&line->shell, line->count ? " " : "");
+    buffer_add_text(&line->shell, for_shell);
+    line->words[line->count++] = plain;
+    line->is_late |= !plain;
+}
+
+static void add_split(const struct script *script, struct line *line, const char *name)
+{
+    const char *value = find_variable(script, name), *word;
+    if (!value)
+        add_word(line, NULL, wording_format(script->arena, "$%s", name));
+    while (value && unit_value_word(script->arena, &value, &word) != UNIT_VALUE_END)
+        add_word(line, word, wording_quote(script->arena, word));
+}
+
+static void add_joined(const struct script *script, struct line *line, const char *word)
+{
+    struct arena *arena = script->arena;
+    struct buffer known = {0};
+    const char *before = ""; // shell text up to the last unresolved variable
+    while (*word && known.size + strlen(before) <= LIMIT_DEFINITION_SIZE_MAX) { // longer text is rejected
+        size_t size = text_starts_with(word, "${") ? strcspn(word + 2, "}") : 0;
+        if (!size || !word[2 + size] || !is_name(word + 2, size)) {
+            buffer_add_u8(&known, (uint8_t)*word);
+            word += text_starts_with(word, "$$") ? 2 : 1;
+            continue;
+        }
+        const char *name = wording_trim(arena, word + 2, size), *value = find_variable(script, name);
+        if (value)
+            buffer_add_text(&known, value);
+        else
+            before = wording_format(
+                arena, "%s%s\"${%s}\"", before,
+                known.size ? wording_quote(arena, wording_from_buffer(arena, &known)) : "", name);
+        word += size + 3;
+    }
+    const char *rest = wording_from_buffer(arena, &known);
+    add_word(line, *before ? NULL : rest,
+             wording_format(arena, "%s%s", before, *rest || !*before ? wording_quote(arena, rest) : ""));
+}
+
+// ---- lines ----
+
+static void add_argument(const struct script *script, struct line *line, const char *word)
+{
+    if (line->count == 0 || strchr(line->prefixes, ':'))
+        add_word(line, word, wording_quote(script->arena, word));
+    else if (*word == '$' && is_name(word + 1, strlen(word + 1)))
+        add_split(script, line, word + 1);
+    else
+        add_joined(script, line, word);
+}
+
+static bool consume_word(const char **text, const char *word)
+{
+    const char *start = *text + strspn(*text, " \t");
+    if (!text_starts_with(start, word) || !strchr(" \t", start[strlen(word)]))
+        return false;
+    *text = start + strlen(word);
+    return true;
+}
+
+// Parses one command, up to the end of the text or a standalone semicolon.
+static void read_line(const struct script *script, struct line *line, const char **text)
+{
+    for (size_t index = 0; !line->problem && !consume_word(text, ";"); index++) {
+        const char *word = ";";
+        int outcome = consume_word(text, "\\;") ? 0 : unit_value_word(script->arena, text, &word);
+        if (outcome == UNIT_VALUE_END)
+            return;
+        if (index == 0) {
+            line->prefixes = wording_trim(script->arena, word, strspn(word, "-+!:@|"));
+            word += strlen(line->prefixes);
+        }
+        word = unit_file_expand(script->service, word);
+        if (outcome || !word)
+            line->problem =
+                outcome ? "a quote is not closed" : "it has a specifier that only systemd can expand";
+        else if (index == 0 && (!*word || strchr(line->prefixes, '|') || (*word != '/' && strchr(word, '/'))))
+            line->problem = "it must start with an absolute path or a program name";
+        else if (index == 1 && strchr(line->prefixes, '@'))
+            carried_note_dropped(script->job, "%s=@: the program gets its own path as its name, not %s",
+                                 line->key, word);
+        else
+            add_argument(script, line, word);
+    }
+}
+
+static const char *read_lines(struct script *script, const char *key)
+{
+    for (struct unit_file_setting *setting = NULL;
+         (setting = unit_file_next(script->service, key, setting));) {
+        for (const char *text = setting->value; *text;) {
+            struct line *line = APPEND(script->lines, script->count, script->capacity);
+            *line = (struct line){.key = key, .prefixes = ""};
+            read_line(script, line, &text);
+            if ((script->size_bytes += line->shell.size) > LIMIT_DEFINITION_SIZE_MAX)
+                return "its command lines are too long for a job";
+            if (line->problem || !line->count)
+                return wording_format(script->arena, "%s=%s: %s", key, setting->value,
+                                      line->problem ? line->problem : "a command is missing");
+        }
+    }
+    return NULL;
+}
+
+// ---- generating the shell script ----
+
+static bool wants_root(const struct script *script, const struct line *line)
+{
+    return !script->service->manager->user && strpbrk(line->prefixes, "+!") && !strstr(line->prefixes, "!!");
+}
+
+// Returns true if the shell would treat `program` as a builtin or keyword.
+static bool is_builtin(const char *program)
+{
+    return wording_is_among(program,
+                            "echo printf test [ kill pwd time cd exit exec eval set export . if for while");
+}
+
+// Appends one command to the script. If `user` is not NULL, a command that does not need root runs as that
+// user.
+static void add_line(const struct script *script, const struct line *line, const char *user,
+                     struct buffer *out)
+{
+    if (user && !wants_root(script, line))
+        buffer_add_text(
+            out, wording_format(script->arena, "runuser -p -u %s -- ", wording_quote(script->arena, user)));
+    else if (is_builtin(line->words[0]))
+        buffer_add_text(out, "env ");
+    buffer_add(out, line->shell.data, line->shell.size);
+    if (strchr(line->prefixes, '-'))
+        buffer_add_text(out, " || true");
+    else if (strcmp(line->key, "ExecCondition") == 0)
+        buffer_add_text(out, " || exit $(($? == 255 ? 255 : 0))");
+    buffer_add_text(out, "\n");
+}
+
+static void add_file(const struct script *script, const char *value, struct buffer *out)
+{
+    const char *path = unit_file_expand(script->service, value + (*value == '-'));
+    if (!path || *path != '/' || strpbrk(path, "*?[")) {
+        carried_note_dropped(script->job, "EnvironmentFile=%s", value);
+        return;
+    }
+    carried_note_dropped(
+        script->job, "EnvironmentFile=%s is read by the shell, as %s: quote values that contain spaces or $",
+        value, script->job->definition.user);
+    path = wording_quote(script->arena, path);
+    if (*value == '-')
+        buffer_add_text(out, wording_format(script->arena, "[ ! -e %s ] || ", path));
+    buffer_add_text(out, wording_format(script->arena, "{ set -a; . %s; set +a; }\n", path));
+}
+
+// Switches the job to root if any line requires root privileges. Returns the original user, who runs the
+// other lines, or NULL if no switch is needed.
+static const char *switch_to_root(const struct script *script)
+{
+    struct carried_job *job = script->job;
+    size_t index = 0;
+    while (index < script->count && !wants_root(script, &script->lines[index]))
+        index++;
+    if (index == script->count || strcmp(job->definition.user, "root") == 0)
+        return NULL;
+    const char *user = wording_format(script->arena, "%s", job->definition.user);
+    const struct passwd *entry = job->machine->is_local ? getpwnam(user) : NULL;
+    const char *home = entry ? wording_format(script->arena, "%s", entry->pw_dir) : NULL;
+    const char *const variables[][2] = {{"USER", user}, {"LOGNAME", user}, {"HOME", home}};
+    for (size_t i = 0; i < COUNT_OF(variables); i++)
+        if (!carried_find_variable(job, variables[i][0]) &&
+            !(variables[i][1] && carried_set_variable(job, variables[i][0], variables[i][1])))
+            carried_note_dropped(job, "%s is that of root, not of %s", variables[i][0], user);
+    job->definition.directory = job->definition.directory ? job->definition.directory : home;
+    snprintf(job->definition.user, sizeof job->definition.user, "root");
+    return user;
+}
+
+static const char *write_shell(const struct script *script, const char *first)
+{
+    struct buffer out = {0};
+    const char *user = switch_to_root(script);
+    buffer_add_text(&out, "set -ef\n");
+    buffer_add_text(&out, first ? first : "");
+    for (struct unit_file_setting *file = NULL;
+         (file = unit_file_next(script->service, "EnvironmentFile", file));)
+        add_file(script, file->value, &out);
+    for (size_t i = 0; i < script->count; i++)
+        add_line(script, &script->lines[i], user, &out);
+    return wording_from_buffer(script->arena, &out);
+}
+
+static void write_command(const struct script *script, const char *first)
+{
+    struct definition *definition = &script->job->definition;
+    const struct line *line = script->lines;
+    if (first || script->has_files || script->count > 1 || line->is_late || strpbrk(line->prefixes, "-+!")) {
+        definition->shell = write_shell(script, first);
+        return;
+    }
+    const char **argv = arena_alloc(script->arena, line->count, sizeof *argv);
+    memcpy(argv, line->words, line->count * sizeof *argv);
+    definition->argv = argv;
+    definition->argument_count = line->count;
+}
+
+const char *unit_command_set(struct carried_job *job, struct unit_file *service, const char *first)
+{
+    static const char *const KEYS[] = {"ExecCondition", "ExecStartPre", "ExecStart", "ExecStartPost"};
+    struct script script = {.job = job,
+                            .service = service,
+                            .arena = service->manager->arena,
+                            .has_files = unit_file_find(service, "EnvironmentFile") != NULL};
+    const char *why = unit_file_find(service, "ExecStart")
+                          ? NULL
+                          : wording_format(script.arena, "%s has no ExecStart=", service->name);
+    for (size_t i = 0; i < COUNT_OF(KEYS) && !why; i++)
+        why = read_lines(&script, KEYS[i]);
+    if (!why)
+        write_command(&script, first);
+    for (size_t i = 0; i < script.count; i++)
+        buffer_deinit(&script.lines[i].shell);
+    free(script.lines);
+    return why;
+}

@@ -1,0 +1,22 @@
+// unit_timer.h - converts the schedule of a systemd timer to job triggers.
+//
+//   OnCalendar=                             cron (on_calendar.h); with years, at or not_before
+//   OnBootSec= OnStartupSec= OnActiveSec=   boot, because timers are started at boot
+//   OnUnitActiveSec=                        every, at fixed times that other runs do not shift
+//   OnUnitInactiveSec=                      every, from the end of a run
+//   RandomizedDelaySec=                     jitter, constant as with FixedRandomDelay=
+//   Persistent=                             catch_up: the last missed run, however old
+//
+// Without Persistent=, nothing is caught up. AccuracySec= only allows systemd to be late, so it is ignored.
+// Source: systemd.timer(5).
+#ifndef NODE_CLI_IMPORT_SYSTEMD_UNIT_TIMER_H
+#define NODE_CLI_IMPORT_SYSTEMD_UNIT_TIMER_H
+
+#include "node/cli/import/import_result.h"
+#include "node/cli/import/systemd/unit_file.h"
+
+// Adds the timer's schedule to the job. Unsupported times are noted as dropped, so the job may end up without
+// a trigger.
+void unit_timer_set(struct carried_job *job, struct unit_file *timer);
+
+#endif

@@ -1,0 +1,239 @@
+#include "node/cli/jobfile/add_options.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "node/cli/jobfile/job_keys.h"
+#include "node/cli/import/import_text.h"
+#include "node/cli/jobfile/zone_file.h"
+#include "node/cli/output/print.h"
+#include "node/cli/output/typed_time.h"
+#include "node/calendar/instant.h"
+#include "node/calendar/trigger_error.h"
+#include "node/os/clock.h"
+
+struct time_of_option {
+    const struct command_line *line;
+    const char *option;
+    struct arena *arena;
+};
+
+// Converts a relative time ("tomorrow 02:30", "in 1h") to the next such instant after now_ms. Returns invalid
+// text unchanged, so that the schema reports the error.
+static const char *resolve_time(const struct time_of_option *of, const char *text, int64_t now_ms,
+                                int64_t *ret_ms)
+{
+    struct zone_file zone;
+    struct typed_time time;
+    struct trigger_error error;
+    char why[ZONE_FILE_WHY_ROOM], note[TYPED_TIME_NOTE_ROOM], written[INSTANT_TEXT_SIZE];
+    *ret_ms = 0;
+    if (!zone_file_open_typed(command_line_find(of->line, "zone"), &zone, why))
+        return text; // the error is reported when --zone is parsed
+    struct typed_time_context context = {zone.zone, now_ms, TYPED_TIME_FUTURE};
+    if (!typed_time_parse(text, &context, &time, &error))
+        return text;
+    typed_time_note(&time, zone.zone, note);
+    if (note[0])
+        print_notice("--%s %s: %s", of->option, text, note);
+    *ret_ms = time.ms;
+    instant_print(time.ms, written);
+    return arena_text(of->arena, bytes_of_text(written));
+}
+
+// Converts a blackout such as "tomorrow 22:00 until 06:00" or "in 5m for 1h" to "INSTANT until INSTANT".
+// Returns the recurring form "EXPR for DUR" unchanged.
+static const char *resolve_blackout(const struct command_line *line, const char *text, struct arena *arena)
+{
+    const struct time_of_option of = {line, "blackout", arena};
+    const char *until = strstr(text, " until "), *span = strstr(text, " for ");
+    const char *word = until ? until : span, *from, *to = NULL;
+    int64_t now_ms = clock_wall_ms(), from_ms, to_ms;
+    uint64_t length_ms;
+    struct trigger_error error;
+    if (!word)
+        return text;
+    from = arena_text(arena, bytes_of(text, (size_t)(word - text)));
+    from = resolve_time(&of, from, now_ms, &from_ms);
+    if (until)
+        to = resolve_time(&of, until + strlen(" until "), now_ms, &to_ms);
+    if (until && from_ms && to_ms && to_ms <= from_ms) // crosses midnight: 22:00 until 06:00
+        to = resolve_time(&of, until + strlen(" until "), from_ms, &to_ms);
+    char written[INSTANT_TEXT_SIZE];
+    if (!until && from_ms && typed_time_parse_duration(span + strlen(" for "), &length_ms, &error)) {
+        instant_print(from_ms + (int64_t)length_ms, written);
+        to = written;
+    }
+    if (!from_ms || !to)
+        return text;
+    return wording_format(arena, "%s until %s", from, to);
+}
+
+// Converts one value of a row's option into the text that a job file would have.
+static const char *text_of(const struct command_line *line, const struct job_key *row, const char *text,
+                           struct arena *arena)
+{
+    const char *option = row->option.name;
+    int64_t ms;
+    if (row->field->kind == JOB_FIELD_INSTANT || row->field->kind == JOB_FIELD_INSTANTS)
+        return resolve_time(&(struct time_of_option){line, option, arena}, text, clock_wall_ms(), &ms);
+    if (strcmp(option, "blackout") == 0)
+        return resolve_blackout(line, text, arena);
+    if (strcmp(option, "shards") == 0)
+        return wording_format(arena, "shards %s", text);
+    return row->option.argument ? text : "true";
+}
+
+// Returns the value of a row's option, as a list if it is repeatable; NULL if it was not given.
+static struct job_file_node *value_of(const struct command_line *line, const struct job_key *row,
+                                      struct arena *arena)
+{
+    struct job_file_node *list = job_file_list(arena);
+    const char *text;
+    for (size_t i = 0; row->option.name && (text = command_line_find_nth(line, row->option.name, i)); i++)
+        job_file_append(arena, list, job_file_scalar(arena, text_of(line, row, text, arena)));
+    return !list->count ? NULL : row->option.is_repeatable ? list : list->items[0];
+}
+
+int add_options_pairs(const struct command_line *line, const char *option, struct arena *arena,
+                      struct job_file_node *map)
+{
+    struct job_file_node *pairs = job_file_map(arena);
+    const char *text;
+    for (size_t i = 0; (text = command_line_find_nth(line, option, i)); i++) {
+        const char *equals = strchr(text, '=');
+        if (!equals || equals == text)
+            return print_usage("--%s %s: expected --%s NAME=VALUE", option, text, option);
+        const char *key = arena_text(arena, bytes_of(text, (size_t)(equals - text)));
+        job_file_set(arena, pairs, key, job_file_scalar(arena, equals + 1));
+    }
+    if (pairs->count)
+        job_file_set(arena, map, option, pairs);
+    return COMMAND_DONE;
+}
+
+// Returns true if the options for the nested keys of `key` apply: its main option is given, the job that is
+// being changed has the key, or the key needs no main value.
+static bool is_enabled(const struct command_line *line, const struct job_file_node *before,
+                       const struct job_key *key)
+{
+    return !key->subkey || key->flags & JOB_KEY_REPLACES || job_file_find(before, key->name) ||
+           (key->option.name && command_line_has(line, key->option.name));
+}
+
+// Refuses an option like --retry-delay without its main option. Some options belong to two keys.
+static int check_main_option(const struct command_line *line, const struct job_file_node *before,
+                             const char *option)
+{
+    struct print_text needed = {""};
+    for (const struct job_key *row = job_keys; row->name; row++) {
+        if (!row->option.name || strcmp(row->option.name, option) != 0)
+            continue;
+        if (is_enabled(line, before, job_keys_find(row->name)))
+            return COMMAND_DONE;
+        needed = print_format("%s%s--%s", needed.text, needed.text[0] ? " or " : "",
+                              job_keys_find(row->name)->option.name);
+    }
+    return needed.text[0] ? print_usage("--%s requires %s", option, needed.text) : COMMAND_DONE;
+}
+
+static int add_key(const struct command_line *line, const struct job_key *key, struct arena *arena,
+                   struct job_file_node *map)
+{
+    if (key->option.argument && strcmp(key->option.argument, "K=V") == 0)
+        return add_options_pairs(line, key->option.name, arena, map);
+    struct job_file_node *node = value_of(line, key, arena);
+    if (node && key->subkey && !(key->flags & JOB_KEY_REPLACES))
+        node = job_keys_expand(key, node, arena);
+    for (const struct job_key *row = key + 1, *end = job_keys_next(key); row < end; row++) {
+        struct job_file_node *value = value_of(line, row, arena);
+        if (value && row->subkey) {
+            node = node ? job_keys_expand(key, node, arena) : job_file_map(arena);
+            job_file_set(arena, node, row->subkey, value);
+        } else if (value) {
+            node = value; // a second option for the same key
+        }
+    }
+    if (node)
+        job_file_set(arena, map, key->name, node);
+    return COMMAND_DONE;
+}
+
+static int add_command(const struct command_line *line, bool is_needed, struct arena *arena,
+                       struct job_file_node *map)
+{
+    bool has_shell = command_line_has(line, "shell");
+    if (has_shell && line->has_rest)
+        return print_usage("use either --shell or a command after `--`, not both");
+    if (!has_shell && !line->rest_count && (is_needed || line->has_rest))
+        return print_usage("no command: give it after `--`, or give a shell command with --shell \"...\"");
+    if (!line->rest_count)
+        return COMMAND_DONE;
+    struct job_file_node *run = job_file_list(arena);
+    for (size_t i = 0; i < line->rest_count; i++)
+        job_file_append(arena, run, job_file_scalar(arena, line->rest[i]));
+    job_file_set(arena, map, "run", run);
+    return COMMAND_DONE;
+}
+
+int add_options_read(const struct command_line *line, const struct job_file_node *before, struct arena *arena,
+                     struct job_file_node *map)
+{
+    const char *conflicting = command_line_has(line, "spread") ? "spread" : "rolling";
+    arena->ceiling = SIZE_MAX; // already bounded by the size of argv
+    for (size_t i = 0; i < line->value_count; i++)
+        RETURN_IF_ERROR(check_main_option(line, before, line->values[i].option->name));
+    if (command_line_has(line, "shards") && command_line_has(line, conflicting))
+        return print_usage("--shards and --%s cannot be used together", conflicting);
+    for (const struct job_key *key = job_keys; key->name; key = job_keys_next(key))
+        if (is_enabled(line, before, key))
+            RETURN_IF_ERROR(add_key(line, key, arena, map));
+    return add_command(line, !before, arena, map);
+}
+
+struct add_options_key add_options_key_of(const char *option)
+{
+    for (const struct job_key *row = job_keys; row->name; row++)
+        if (row->option.name && command_option_is_named(&row->option, bytes_of_text(option)))
+            return (struct add_options_key){row->name, row == job_keys_find(row->name) ? NULL : row->subkey};
+    return (struct add_options_key){0};
+}
+
+// Returns the option for a job-file key, or NULL if there is none.
+static const char *option_of(const char *name, size_t size)
+{
+    const struct job_key *key = job_keys_find(print_format("%.*s", (int)size, name).text);
+    return key ? key->option.name : NULL;
+}
+
+// A plain word in backticks at the start of the text usually quotes the user's input, so it is not replaced.
+void add_options_reword(const char *text, char ret_text[ADD_OPTIONS_TEXT_ROOM])
+{
+    size_t used = 0;
+    for (const char *at = text; *at && used + 1 < ADD_OPTIONS_TEXT_ROOM;) {
+        size_t size = strspn(at + 1, "abcdefghijklmnopqrstuvwxyz_");
+        bool has_value = at[1 + size] == ':' && at[2 + size] == ' ';
+        const char *option = NULL;
+        if (*at == '`' && (has_value || (at[1 + size] == '`' && at > text)))
+            option = option_of(at + 1, size);
+        if (!option) {
+            ret_text[used++] = *at++;
+            continue;
+        }
+        int added =
+            snprintf(ret_text + used, ADD_OPTIONS_TEXT_ROOM - used, "`--%s%s", option, has_value ? " " : "");
+        used = MIN_OF(used + (size_t)added, (size_t)ADD_OPTIONS_TEXT_ROOM - 1);
+        at += 1 + size + (has_value ? 2 : 0);
+    }
+    ret_text[used] = '\0';
+}
+
+int add_options_print_error(const struct job_file_error *error)
+{
+    const char *option = error->key ? option_of(error->key, strlen(error->key)) : NULL;
+    char text[ADD_OPTIONS_TEXT_ROOM];
+    add_options_reword(error->text, text);
+    if (option)
+        return print_usage("--%s: %s", option, text);
+    return print_usage("%s", text);
+}

@@ -1,0 +1,39 @@
+// add_options.h - converts the options of `add` into a job-file tree, and rewords schema errors in terms of
+// options.
+//
+// This lets one schema validate both options and job files. Relative times ("tomorrow 02:30", "in 1h") are
+// not allowed in a file, so they are converted to absolute times.
+#ifndef NODE_CLI_JOBFILE_ADD_OPTIONS_H
+#define NODE_CLI_JOBFILE_ADD_OPTIONS_H
+
+#include "node/cli/command_line.h"
+#include "node/cli/jobfile/job_file.h"
+
+// Fills `map` with the keys of one job. When an existing job is changed, `before` is its current map and
+// required options may be omitted; otherwise `before` is NULL. Returns a command_status and prints errors to
+// stderr.
+int add_options_read(const struct command_line *line, const struct job_file_node *before, struct arena *arena,
+                     struct job_file_node *map) WARN_UNUSED;
+
+// Collects every --OPTION K=V into a map and stores it under the key `option`, unless it is empty. Returns a
+// command_status and prints errors to stderr.
+int add_options_pairs(const struct command_line *line, const char *option, struct arena *arena,
+                      struct job_file_node *map) WARN_UNUSED;
+
+struct add_options_key {
+    const char *key;    // job key that the option sets, or NULL if it is not a job option
+    const char *subkey; // nested key under `key`, or NULL if the option sets the entire value
+};
+struct add_options_key add_options_key_of(const char *option);
+
+// Prints a schema error in terms of options. Returns COMMAND_USAGE.
+int add_options_print_error(const struct job_file_error *error);
+
+enum {
+    ADD_OPTIONS_TEXT_ROOM = 512,
+};
+
+// Copies `text`, replacing job-file keys with option names: "`not_before`" becomes "`--not-before`".
+void add_options_reword(const char *text, char ret_text[ADD_OPTIONS_TEXT_ROOM]);
+
+#endif

@@ -1,0 +1,80 @@
+#include "node/cli/jobfile/diff.h"
+
+#include <stdlib.h>
+
+#include "node/cli/import/import_text.h"
+#include "node/cli/output/terminal.h"
+
+struct lines {
+    struct bytes items[DIFF_LINE_COUNT_MAX];
+    size_t count;
+};
+
+// Splits up to DIFF_LINE_COUNT_MAX lines off `text`. Returns the remaining text.
+static struct bytes split(struct bytes text, struct lines *ret)
+{
+    ret->count = 0;
+    while (text.size && ret->count < DIFF_LINE_COUNT_MAX) {
+        struct bytes line = wording_next_raw_line(&text);
+        ret->items[ret->count++] = bytes_of(line.data, line.size - (line.data[line.size - 1] == '\n'));
+    }
+    return text;
+}
+
+static void print_one(char sign, struct bytes line, FILE *out)
+{
+    CLEANUP(buffer_deinit) struct buffer escaped = {0};
+    enum terminal_colour colour = sign == '-' ? TERMINAL_RED : TERMINAL_GREEN;
+    if (!terminal_has_colour(out))
+        colour = TERMINAL_PLAIN;
+    terminal_escape(line, TERMINAL_ONE_LINE, &escaped);
+    fprintf(out, "  %s%c %.*s%s\n", terminal_start(colour), sign, (int)escaped.size,
+            escaped.data ? (const char *)escaped.data : "", terminal_reset(colour));
+}
+
+// Returns a table, which the caller frees, where [i][j] is the length of the longest common subsequence of
+// `before` from line i and `after` from line j.
+static uint16_t *lcs_table(const struct lines *before, const struct lines *after)
+{
+    size_t width = after->count + 1;
+    uint16_t *length = base_alloc((before->count + 1) * width, sizeof *length);
+    for (size_t i = before->count; i-- > 0;) {
+        for (size_t j = after->count; j-- > 0;) {
+            uint16_t down = length[(i + 1) * width + j], right = length[i * width + j + 1];
+            length[i * width + j] = bytes_equal(before->items[i], after->items[j])
+                                        ? (uint16_t)(length[(i + 1) * width + j + 1] + 1)
+                                        : MAX_OF(down, right);
+        }
+    }
+    return length;
+}
+
+static void print_lines(const struct lines *old, const struct lines *new, FILE *out)
+{
+    uint16_t *length = lcs_table(old, new);
+    size_t width = new->count + 1, i = 0, j = 0;
+    while (i < old->count || j < new->count) {
+        if (i < old->count && j < new->count &&bytes_equal(old->items[i], new->items[j])) {
+            i++;
+            j++;
+        } else if (j == new->count ||
+                   (i < old->count && length[(i + 1) * width + j] >= length[i * width + j + 1])) {
+            print_one('-', old->items[i++], out);
+        } else {
+            print_one('+', new->items[j++], out);
+        }
+    }
+    free(length);
+}
+
+void diff_print(struct bytes before, struct bytes after, FILE *out)
+{
+    struct lines *old = base_alloc(1, sizeof *old), *new = base_alloc(1, sizeof *new);
+    while (before.size || after.size) {
+        before = split(before, old);
+        after = split(after, new);
+        print_lines(old, new, out);
+    }
+    free(old);
+    free(new);
+}

@@ -1,0 +1,20 @@
+// diff.h - a line-based diff of two texts.
+//
+// Computes the longest common subsequence by dynamic programming (Wagner & Fischer 1974). The cost is
+// quadratic, so long texts are compared DIFF_LINE_COUNT_MAX lines at a time. This may show unchanged lines as
+// changed, but never hides a change.
+#ifndef NODE_CLI_JOBFILE_DIFF_H
+#define NODE_CLI_JOBFILE_DIFF_H
+
+#include <stdio.h>
+
+#include "proto/base/bytes.h"
+
+enum {
+    DIFF_LINE_COUNT_MAX = 1000,
+};
+
+// Prints "- old" and "+ new" lines in order, with control characters escaped. Unchanged lines are omitted.
+void diff_print(struct bytes before, struct bytes after, FILE *out);
+
+#endif

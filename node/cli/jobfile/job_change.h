@@ -1,0 +1,31 @@
+// job_change.h - turns a user's job definition into the next version of the job.
+//
+// A first version starts a new incarnation, whose number is odd and one above that of the deletion. A later
+// version follows the one it was edited from. The schedule version changes only with triggers, time zone and
+// calendar modifiers, so that other edits never make a due time fire again.
+#ifndef NODE_CLI_JOBFILE_JOB_CHANGE_H
+#define NODE_CLI_JOBFILE_JOB_CHANGE_H
+
+#include "node/cli/jobfile/job_schema.h"
+
+// Copies anchors from `base` to `every` triggers that have no explicit anchor, so that they keep their phase.
+// `base` may be NULL.
+void job_change_keep_anchors(struct job_schema_job *job, const struct definition *base);
+// Returns true if `definition` has the same content as `base`.
+bool job_change_is_none(const struct definition *definition, const struct definition *base);
+// Like job_change_is_none, but at half the cost if nothing changed. `body` is the encoded form of `base`.
+bool job_change_is_signed(const struct definition *definition, const struct definition *base,
+                          struct bytes body);
+
+void job_change_set_first(struct definition *definition, uint64_t life, uint64_t stamp);
+// The state that the user edited: the previous version, and the conflicting versions that the new one
+// resolves.
+struct job_change_base {
+    const struct definition *definition;
+    struct hash id;
+    struct hash settles[LIMIT_SETTLED_COUNT_MAX];
+    size_t settle_count;
+};
+void job_change_set_next(struct definition *definition, const struct job_change_base *base, uint64_t stamp);
+
+#endif

@@ -1,0 +1,53 @@
+// job_field.h - the value types of job-file keys: how each is parsed into a definition and printed back.
+#ifndef NODE_CLI_JOBFILE_JOB_FIELD_H
+#define NODE_CLI_JOBFILE_JOB_FIELD_H
+
+#include "node/cli/jobfile/job_reading.h"
+
+enum job_field_kind {
+    JOB_FIELD_MAP, // has no value of its own, only nested keys
+    // Stored in one member. The first eleven are the kinds of proto/record/definition_options.h.
+    JOB_FIELD_SPAN,
+    JOB_FIELD_SIZE,
+    JOB_FIELD_NAME,
+    JOB_FIELD_USER,
+    JOB_FIELD_TEXT,
+    JOB_FIELD_PATH,
+    JOB_FIELD_WORD,
+    JOB_FIELD_COUNT,
+    JOB_FIELD_LEVEL,
+    JOB_FIELD_MILLI,
+    JOB_FIELD_LIST,
+    JOB_FIELD_NUMBER,  // 0 to max
+    JOB_FIELD_PERCENT, // "10%"
+    JOB_FIELD_INSTANT,
+    JOB_FIELD_WORDS,   // one or more choices; bit i is set for the i-th
+    JOB_FIELD_PATTERN, // a job or event name with wildcards
+    JOB_FIELD_LABELS,
+    JOB_FIELD_RESOURCES,
+    // Lists with at most `max` items, each stored in the members named here.
+    JOB_FIELD_INSTANTS,    // the trigger's instants_ms
+    JOB_FIELD_PATTERNS,    // the trigger's jobs
+    JOB_FIELD_ARGUMENTS,   // argv
+    JOB_FIELD_ENVIRONMENT, // environment
+    JOB_FIELD_NODES,       // not_nodes
+    JOB_FIELD_CONDITION,   // one item of `when`; `max` is its enum conditions_kind
+};
+
+// Where a value is stored in its record, which is a struct definition or a struct definition_trigger.
+struct job_field {
+    enum job_field_kind kind;
+    uint64_t max;        // largest number, longest text in bytes, or last enumerator
+    size_t offset, size; // of the member
+};
+
+// Parses `node` into the record that is being read. `choices` lists the words of a WORD or WORDS field in the
+// order of their values, like "once|twice". Returns false with the error of `reading` filled in.
+bool job_field_read(struct job_reading *reading, const struct job_field *field, const char *choices,
+                    const struct job_file_node *node) WARN_UNUSED;
+// Appends the value as YAML. Appends nothing if it is unset, unless `prints_zero` asks for a zero number or
+// word.
+void job_field_print(struct buffer *out, const struct job_field *field, const char *choices,
+                     const void *record, bool prints_zero);
+
+#endif

@@ -1,0 +1,470 @@
+#include "node/cli/jobfile/job_keys.h"
+
+#include <stddef.h>
+#include <string.h>
+
+#include "node/cli/jobfile/job_spread.h"
+#include "node/cli/jobfile/job_trigger.h"
+#include "node/cli/jobfile/yaml_writer.h"
+
+enum { KEEP_RUNS_MAX = 100000, GROWTH_MILLI_MIN = 1000, GROWTH_MILLI_MAX = 100000 };
+
+// ---- keys that need more than their value type ----
+
+static bool check_zone(struct job_reading *reading, const struct job_file_node *node)
+{
+    char why[ZONE_FILE_WHY_ROOM];
+    reading->job->has_zone = true;
+    return strcmp(node->text, "local") == 0 || zone_file_open(node->text, &reading->zone, why) ||
+           job_reading_fail(reading, node, "`%.60s`: %s", node->text, why);
+}
+
+static bool check_not_after(struct job_reading *reading, const struct job_file_node *node)
+{
+    return reading->definition->not_after_ms >= reading->definition->not_before_ms ||
+           job_reading_fail(reading, node, "this time is before `not_before`, so the job would never run");
+}
+
+static bool check_output_pattern(struct job_reading *reading, const struct job_file_node *node)
+{
+    return !strchr(node->text, '\n') ||
+           job_reading_fail(reading, node, "output is searched line by line; use text with no line break");
+}
+
+static void print_shell(struct buffer *out, const void *record)
+{
+    yaml_writer_lines(out, ((const struct definition *)record)->shell);
+}
+
+static bool read_stdin(struct job_reading *reading, const struct job_file_node *node)
+{
+    struct definition *definition = reading->definition;
+    definition->event_input = node->text && strcmp(node->text, "event") == 0;
+    return definition->event_input ||
+           job_value_text(&reading->value, node, LIMIT_DEFINITION_SIZE_MAX, &definition->standard_input);
+}
+
+static void print_stdin(struct buffer *out, const void *record)
+{
+    const struct definition *definition = record;
+    if (definition->standard_input && strcmp(definition->standard_input, "event") == 0)
+        buffer_add_text(out, "{text: event}");
+    else
+        yaml_writer_text(out, definition->event_input ? "event" : definition->standard_input);
+}
+
+static bool read_growth(struct job_reading *reading, const struct job_file_node *node)
+{
+    struct definition *definition = reading->definition;
+    definition->retry_is_linear = node->text && strcmp(node->text, "linear") == 0;
+    return definition->retry_is_linear ||
+           job_value_milli(&reading->value, node, GROWTH_MILLI_MIN, GROWTH_MILLI_MAX,
+                           &definition->retry_growth_milli) ||
+           job_reading_fail(reading, node, "expected linear, or a factor from 1 to 100 like 2 or 1.5");
+}
+
+static void print_growth(struct buffer *out, const void *record)
+{
+    const struct definition *definition = record;
+    if (definition->retry_is_linear)
+        buffer_add_text(out, "linear");
+    else if (definition->retry_growth_milli)
+        buffer_add_format(out, "%.10g", definition->retry_growth_milli / 1000.0);
+}
+
+// ---- the table ----
+
+#define MEMBER(type, member) offsetof(struct type, member), sizeof(((struct type *)0)->member)
+// The single-value members of a definition get their kind and limit from the wire format.
+#define PLAIN_FIELD(number, kind, member, max)                                                               \
+    static const struct job_field FIELD_##member = {JOB_FIELD_##kind, max, MEMBER(definition, member)};
+DEFINITION_OPTIONS(PLAIN_FIELD)
+
+#define PLAIN(member) &FIELD_##member
+#define JOB(kind, member, max)                                                                               \
+    &(const struct job_field)                                                                                \
+    {                                                                                                        \
+        JOB_FIELD_##kind, max, MEMBER(definition, member)                                                    \
+    }
+#define TRIGGER(kind, member, max)                                                                           \
+    &(const struct job_field)                                                                                \
+    {                                                                                                        \
+        JOB_FIELD_##kind, max, MEMBER(definition_trigger, member)                                            \
+    }
+#define TYPE(kind, max)                                                                                      \
+    &(const struct job_field)                                                                                \
+    {                                                                                                        \
+        JOB_FIELD_##kind, max, 0, 0                                                                          \
+    }
+#define OPTION(name, argument, ...) .option = {name, argument, .help = __VA_ARGS__}
+#define NO_OPTION(...)              OPTION(NULL, NULL, __VA_ARGS__)
+#define CONDITION(subkey, kind, argument, help)                                                              \
+    {                                                                                                        \
+        "when", subkey, TYPE(CONDITION, CONDITIONS_##kind), OPTION(NULL, argument, help)                     \
+    }
+#define ANY_SPAN   LIMIT_PERIOD_MS_MAX
+#define REPEATABLE .is_repeatable = true
+
+// clang-format off
+const struct job_key job_keys[] = {
+    {"note", NULL, PLAIN(note), OPTION("note", "TEXT", "a description of the job", .heading = "General"),
+     JOB_KEY_PER_JOB},
+
+    {"cron", NULL, TRIGGER(TEXT, expression, LIMIT_CRON_SIZE_MAX),
+     OPTION("cron", "EXPR", "run on a cron schedule: minute hour day month weekday, optionally with seconds "
+            "first; or a shorthand like @daily or @every 5m", REPEATABLE, .heading = "Time triggers"),
+     JOB_KEY_REPEATS, DEFINITION_CRON, .read = job_trigger_read_cron},
+    {"daily", NULL, TYPE(TEXT, 0), OPTION("daily", "HH:MM", "run every day at this time", REPEATABLE),
+     JOB_KEY_REPEATS | JOB_KEY_INPUT_ONLY, DEFINITION_CRON, .read = job_trigger_read_daily},
+    {"weekly", NULL, TYPE(TEXT, 0),
+     OPTION("weekly", "WHEN", "run on these days at this time, like sun 02:30, mon,thu 18:00 or mon-fri "
+            "07:00", REPEATABLE),
+     JOB_KEY_REPEATS | JOB_KEY_INPUT_ONLY, DEFINITION_CRON, .read = job_trigger_read_weekly},
+    {"every", "period", TRIGGER(SPAN, period_ms, ANY_SPAN),
+     OPTION("every", "DUR", "run at this interval, like 90s, 5m or 1d; at least 1s"),
+     JOB_KEY_REPEATS | JOB_KEY_REQUIRED | JOB_KEY_SHORT, DEFINITION_EVERY, .check = job_trigger_check_every},
+    {"every", "anchor", TRIGGER(INSTANT, anchor_ms, 0),
+     NO_OPTION("the time from which intervals are counted", .default_text = "about when the job was added"),
+     .print = job_trigger_print_anchor},
+    {"every", "from", TRIGGER(WORD, from_end, true),
+     OPTION("every-from", "anchor|end", "count the interval from a fixed time or from the end of "
+            "the previous "
+            "run", .default_text = "anchor")},
+    {"at", NULL, TYPE(INSTANTS, LIMIT_INSTANT_COUNT_MAX),
+     OPTION("at", "TIME", "run once at this time, like 2027-03-28T01:30; the command line also accepts "
+            "tomorrow 02:30 or in 1h", REPEATABLE), .trigger = DEFINITION_AT},
+    {"expires", NULL, TYPE(SPAN, ANY_SPAN),
+     OPTION("expires", "DUR", "how late a one-time run may still start",
+            .default_text = "the catch-up window"),
+     JOB_KEY_PER_JOB, .read = job_trigger_read_expires, .print = job_trigger_print_expires},
+
+    {"event", "name", TRIGGER(PATTERN, name, 0),
+     OPTION("event", "NAME", "run when this event is emitted, like deploy or usb/*",
+            .heading = "Event and file triggers"), JOB_KEY_REPEATS | JOB_KEY_REQUIRED, DEFINITION_EVENT},
+    {"event", "from", TRIGGER(WORD, from, DEFINITION_FROM_ANY),
+     OPTION("event-from", JOB_TRIGGER_SOURCES, "which senders may trigger the job; in a job file, a map of "
+            "labels selects nodes", .default_text = "operators"),
+     .read = job_trigger_read_source, .print = job_trigger_print_source},
+#define RATE_LIMITS(key) \
+    {key, "quiet_for", TRIGGER(SPAN, quiet_ms, ANY_SPAN), \
+     OPTION("quiet-for", "DUR", "debounce events or file changes: run once none has arrived for this long", \
+            .default_text = "none for events, 1s for files")}, \
+    {key, "throttle", TRIGGER(SPAN, throttle_ms, ANY_SPAN), \
+     OPTION("throttle", "DUR", "start at most one run in this period for events or file changes")}
+    RATE_LIMITS("event"),
+    {"file", "path", TRIGGER(PATH, path, 0),
+     OPTION("file", "PATH", "run when this file, or a file in this directory, changes"),
+     JOB_KEY_REPEATS | JOB_KEY_REQUIRED, DEFINITION_FILE, .check = job_trigger_check_file},
+    {"file", "match", TRIGGER(TEXT, name, LIMIT_TEXT_SIZE_MAX),
+     OPTION("file-match", "PATTERN", "watch only file names that match this pattern, like *.csv")},
+    {"file", "on", TRIGGER(WORDS, changes, DEFINITION_FILE_ALL),
+     OPTION(NULL, "create|change|remove|move", "the kinds of change to watch for", .default_text = "all")},
+    RATE_LIMITS("file"),
+
+    {"after", "jobs", TYPE(PATTERNS, LIMIT_UPSTREAM_COUNT_MAX),
+     OPTION("after", "JOB", "run when this job has finished; * and ? are wildcards", REPEATABLE,
+            .alias = "depends-on", .heading = "Dependencies"),
+     JOB_KEY_REPEATS, DEFINITION_AFTER, .check = job_trigger_check_after},
+    {"after", "job", TYPE(PATTERNS, LIMIT_UPSTREAM_COUNT_MAX),
+     NO_OPTION("the same as `jobs`; use one of the two"),
+     JOB_KEY_INPUT_ONLY},
+    {"after", "outcome", TRIGGER(WORD, outcome, DEFINITION_OUTCOME_ANY),
+     OPTION("outcome", "ok|not-ok|any", "the outcome that the upstream job must have", .default_text = "ok"),
+     JOB_KEY_PRINTS_DEFAULT},
+    {"after", "wait", TRIGGER(WORD, all, true),
+     OPTION("wait", "any|all", "with several upstream jobs: run after each one, or once all have finished",
+            .default_text = "all"), .print = job_trigger_print_wait},
+    {"after", "match", TRIGGER(WORD, latest, true),
+     OPTION("match", "due|latest", "when waiting for all upstream jobs: due requires runs that were "
+            "scheduled "
+            "for the same instant, latest uses the most recent run of each", .default_text = "due")},
+
+    {"boot", NULL, TYPE(TEXT, 0),
+     OPTION("boot", NULL, "run when the machine has booted", .heading = "Node triggers"),
+     .trigger = DEFINITION_BOOT, .read = job_trigger_read_boot, .print = job_trigger_print_boot},
+    {"boot", "delay", TRIGGER(SPAN, delay_ms, ANY_SPAN), NO_OPTION("wait this long after the boot")},
+    {"member", "on", TRIGGER(WORDS, changes, DEFINITION_MEMBER_ALL),
+     OPTION("member", "join|leave|dead", "run when a node joins, leaves or is declared dead", REPEATABLE),
+     JOB_KEY_REPLACES, DEFINITION_MEMBER},
+    {"member", "where", TRIGGER(LABELS, where, 0), NO_OPTION("watch only nodes that have these labels")},
+    {"member", "node", TRIGGER(NAME, node, 0), NO_OPTION("watch only this node")},
+    {"news", "on", TRIGGER(WORDS, changes, DEFINITION_OF_ALL),
+     OPTION(NULL, "jobs|machines", "run for alerts about jobs or nodes; `katydid notify add` writes this "
+            "trigger", .default_text = "both"), .trigger = DEFINITION_NEWS},
+    {"news", "jobs", TYPE(PATTERNS, LIMIT_UPSTREAM_COUNT_MAX),
+     NO_OPTION("alert only about these jobs", .default_text = "all jobs")},
+    {"news", "after", TRIGGER(SPAN, delay_ms, ANY_SPAN),
+     NO_OPTION("how long a node must be offline, or a job blocked, before an alert", .default_text = "10m"),
+     JOB_KEY_STORES_DEFAULT},
+
+    {"zone", NULL, JOB(TEXT, zone, ZONE_FILE_NAME_ROOM - 1),
+     OPTION("zone", "ZONE", "time zone of the schedule, like Europe/Berlin; local means the zone of "
+            "each node",
+            .default_text = "this machine's zone; UTC in a job file", .alias = "timezone",
+            .heading = "Time zone and schedule rules"), .check = check_zone},
+    {"gap", NULL, PLAIN(gap),
+     OPTION("dst-gap", "run-after|skip", "what to do with a due time that is skipped when daylight saving "
+            "time starts", .default_text = "run-after")},
+    {"overlap", NULL, PLAIN(overlap),
+     OPTION("dst-overlap", "once|twice", "how often to run a due time that repeats when daylight saving time "
+            "ends", .default_text = "once")},
+    {"jitter", NULL, PLAIN(jitter_ms),
+     OPTION("jitter", "DUR", "delay each start by up to this long; the delay is fixed for a job and node")},
+    {"max_clock_error", NULL, PLAIN(max_clock_error_ms),
+     OPTION("max-clock-error", "DUR", "run only on nodes whose clock error is known to be at most this")},
+    {"catch_up", "run", JOB(WORD, catch_up, DEFINITION_CATCH_UP_ALL),
+     OPTION("catch-up", "last|none|all[:DUR]", "which missed due times to run after an outage: the last one, "
+            "none or all (up to 256); a suffix like :12h sets the catch-up window", .default_text = "last"),
+     JOB_KEY_SHORT | JOB_KEY_REPLACES},
+    {"catch_up", "within", JOB(SPAN, catch_up_within_ms, ANY_SPAN),
+     NO_OPTION("the catch-up window: older due times are not run but recorded as missed",
+               .default_text = "the interval of the schedule, at most 1h"), .separator = ":"},
+    {"catch_up", "spread", JOB(SPAN, catch_up_spread_ms, ANY_SPAN),
+     OPTION("catch-up-spread", "DUR", "delay catch-up runs by up to this long, so they do not start "
+            "at once")},
+    {"not_before", NULL, JOB(INSTANT, not_before_ms, 0),
+     OPTION("not-before", "TIME", "do not run before this time")},
+    {"not_after", NULL, JOB(INSTANT, not_after_ms, 0), OPTION("not-after", "TIME",
+            "do not run after this time"),
+     .check = check_not_after},
+    {"count", NULL, JOB(COUNT, due_count, INT64_MAX),
+     OPTION("count", "N", "run only the first N due times of each time trigger")},
+    {"blackout", NULL, TYPE(TEXT, 0),
+     OPTION("blackout", "WHEN", "skip runs in this period: EXPR for DUR, like 0 8 * * MON-FRI for "
+            "10h, or TIME "
+            "until TIME; the command line also accepts TIME for DUR", REPEATABLE),
+     JOB_KEY_REPEATS | JOB_KEY_CHECK_READS, .print = job_trigger_print_blackouts,
+     .check = job_trigger_check_blackout},
+    {"blackout", "cron", TYPE(TEXT, LIMIT_CRON_SIZE_MAX),
+     NO_OPTION("cron expression for the start of a recurring blackout"), JOB_KEY_CHECK_READS},
+    {"blackout", "for", TYPE(SPAN, ANY_SPAN), NO_OPTION("length of a recurring blackout"),
+     JOB_KEY_CHECK_READS,
+     .separator = " for "},
+    {"blackout", "from", TYPE(INSTANT, 0), NO_OPTION("start of a one-time blackout"), JOB_KEY_CHECK_READS},
+    {"blackout", "until", TYPE(INSTANT, 0), NO_OPTION("end of a one-time blackout"), JOB_KEY_CHECK_READS,
+     .separator = " until "},
+
+    {"shell", NULL, JOB(TEXT, shell, LIMIT_DEFINITION_SIZE_MAX),
+     OPTION("shell", "LINE", "a command line to run with /bin/sh, instead of a program and its arguments",
+            .heading = "Command"), JOB_KEY_PER_JOB, .print = print_shell},
+    {"run", NULL, TYPE(ARGUMENTS, LIMIT_ARGUMENT_COUNT_MAX),
+     NO_OPTION("the program and its arguments, run without a shell; on the command line, the words "
+            "after `--`"),
+     JOB_KEY_PER_JOB},
+    {"user", NULL, PLAIN(user),
+     OPTION("user", "NAME", "the user to run the command as", .default_text = "you; root must name a user")},
+    {"directory", NULL, PLAIN(directory),
+     OPTION("directory", "PATH", "the working directory", .default_text = "the user's home directory")},
+    {"env", NULL, TYPE(ENVIRONMENT, LIMIT_ENVIRONMENT_COUNT_MAX),
+     OPTION("env", "K=V", "set an environment variable; every node can read its value", REPEATABLE)},
+    {"stdin", NULL, TYPE(TEXT, LIMIT_DEFINITION_SIZE_MAX),
+     OPTION("stdin", "TEXT|event", "text for standard input; the word event passes the data of the "
+            "triggering event", .default_text = "empty"),
+     JOB_KEY_PER_JOB, .read = read_stdin, .print = print_stdin},
+    {"stdin", "text", JOB(TEXT, standard_input, LIMIT_DEFINITION_SIZE_MAX),
+     NO_OPTION("literal text for standard input, even if it is the word event"),
+     JOB_KEY_REQUIRED | JOB_KEY_INPUT_ONLY},
+
+    {"where", NULL, JOB(LABELS, where, 0),
+     OPTION("where", "K=V", "run only on nodes that have this label", REPEATABLE, .heading = "Placement")},
+    {"not_node", NULL, TYPE(NODES, LIMIT_NOT_NODE_COUNT_MAX),
+     OPTION("not-node", "NAME", "never run on this node", REPEATABLE), JOB_KEY_REPEATS},
+    {"node", NULL, PLAIN(node), OPTION("node", "NAME", "run only on this node")},
+    {"prefer", NULL, PLAIN(prefer),
+     OPTION("prefer", "NAME", "run on this node, and on another only while this one is offline")},
+    {"when", NULL, TYPE(MAP, 0),
+     OPTION("when", "K=V", "wait, up to the wait limit, until the node meets a condition: mains=yes, "
+            "battery=30, load_below=2, temperature_below=70, memory_pressure_below=10, io_pressure_below=10, "
+            "link=eth0, unmetered=yes or command=LINE", REPEATABLE)},
+    CONDITION("mains", MAINS, "yes", "the machine is on mains power"),
+    CONDITION("battery", BATTERY, "PERCENT", "the machine is on mains power or has at least this charge"),
+    CONDITION("load_below", LOAD, "NUMBER", "the load average is below this"),
+    CONDITION("temperature_below", TEMPERATURE, "CELSIUS", "the temperature is below this, at most 200"),
+    CONDITION("memory_pressure_below", MEMORY_PRESSURE, "PERCENT", "memory pressure (PSI) is below this"),
+    CONDITION("io_pressure_below", IO_PRESSURE, "PERCENT", "I/O pressure (PSI) is below this"),
+    CONDITION("link", LINK, "INTERFACE|any", "this network interface, or any with a default route, is up"),
+    CONDITION("unmetered", UNMETERED, "yes", "the network is not metered; see `katydid agent --metered`"),
+    CONDITION("command", COMMAND, "LINE", "this /bin/sh command line exits with 0"),
+
+    {"spread", NULL, TYPE(TEXT, 0),
+     OPTION("spread", "one|all|N", "run on one matching node, on all of them or on N of them (up to 256); a "
+            "job file also accepts shards N", .default_text = "one", .heading = "Running on several nodes"),
+     .read = job_spread_read, .print = job_spread_print},
+    {"spread", NULL, TYPE(TEXT, 0),
+     OPTION("shards", "N", "split each run into N shards across the matching nodes; each gets its number, "
+            "from 0, in KATYDID_SHARD")},
+    {"rolling", "batch", TYPE(TEXT, 0),
+     OPTION("rolling", "N|N%", "run on all matching nodes (up to 256), this many at a time"),
+     .read = job_spread_read_batch, .print = job_spread_print_batch, .check = job_spread_check_rolling},
+    {"rolling", "canary", JOB(NUMBER, parts.canary_count, PARTS_COUNT_MAX),
+     OPTION("canary", "N", "run on this many nodes first, and stop the rollout if one of them fails")},
+    {"rolling", "wait", JOB(SPAN, parts.wait_ms, DEFINITION_WAIT_LIMIT_MS_MAX),
+     OPTION("rolling-wait", "DUR", "pause between the batches of a rollout; less than 23h")},
+    {"rolling", "max_failures", JOB(PERCENT, parts.failed_percent, 100),
+     OPTION("max-failures", "N%", "stop the rollout when more than this share of the nodes has failed; "
+            "`katydid resume` continues it", .default_text = "0%")},
+
+    {"time_limit", NULL, PLAIN(time_limit_ms),
+     OPTION("time-limit", "DUR|none", "stop a run after this long", .default_text = "24h", .alias = "timeout",
+            .heading = "Limits and privileges")},
+    {"grace", NULL, PLAIN(grace_ms),
+     OPTION("grace", "DUR", "time between SIGTERM and SIGKILL when a run is stopped", .default_text = "10s")},
+    {"background", NULL, PLAIN(background),
+     OPTION("background", "kill|keep", "what to do with processes, such as daemons, that remain when the "
+            "command exits", .default_text = "kill")},
+    {"privileges", NULL, PLAIN(privileges),
+     OPTION("privileges", "fixed|gain", "gain lets setuid programs such as sudo, mail and ping work",
+            .default_text = "fixed")},
+    {"memory_limit", NULL, PLAIN(memory_limit_bytes),
+     OPTION("memory-limit", "SIZE", "maximum memory for a run, like 512M")},
+    {"cpu_limit", NULL, PLAIN(cpu_limit_milli),
+     OPTION("cpu-limit", "CORES", "throttle a run to this many CPU cores, like 0.5")},
+    {"process_limit", NULL, PLAIN(process_limit),
+     OPTION("process-limit", "N", "maximum number of processes and threads in a run")},
+    {"nice", NULL, PLAIN(nice), OPTION("nice", "1-19",
+            "CPU niceness; a higher value gives way to others more")},
+    {"ionice", NULL, PLAIN(ionice),
+     OPTION("ionice", "normal|low|idle", "disk I/O priority", .default_text = "normal")},
+    {"cpus", NULL, PLAIN(cpus), OPTION("cpus", "LIST", "run only on these CPUs, like 0-1,3")},
+
+    {"busy", NULL, PLAIN(busy),
+     OPTION("busy", "queue|replace|allow|skip", "what to do with a new run while the previous one is still "
+            "running", .default_text = "skip scheduled runs, queue events",
+            .heading = "Concurrency and queueing")},
+    {"max_parallel", NULL, PLAIN(max_parallel),
+     OPTION("max-parallel", "N", "maximum number of concurrent runs before the busy policy applies",
+            .default_text = "1, or 64 if busy is allow", .alias = "concurrency")},
+    {"group", "name", JOB(NAME, group.name, 0),
+     OPTION("group", "NAME", "share a fleet-wide concurrency limit with the other jobs of this group"),
+     JOB_KEY_REQUIRED | JOB_KEY_SHORT},
+    {"group", "limit", JOB(COUNT, group.limit, LIMIT_GROUP_COUNT_MAX),
+     OPTION("group-limit", "N", "maximum number of concurrent runs in the group", .default_text = "1"),
+     JOB_KEY_STORES_DEFAULT},
+    {"group", "per", JOB(NAME, group.per, 0),
+     OPTION("group-per", "LABEL", "apply the group limit separately to each value of this label, like site")},
+    {"priority", NULL, PLAIN(priority),
+     OPTION("priority", "0-100", "queued runs with a higher priority start first", .default_text = "50")},
+    {"length", NULL, PLAIN(length_ms),
+     OPTION("length", "DUR", "expected run time, used to order the queue and predict starts",
+            .default_text = "estimated from past runs")},
+    {"preemptible", NULL, PLAIN(preemptible),
+     OPTION("preemptible", "yes|no", "whether a run may be frozen to let another run go first",
+            .default_text = "yes under srtf and round-robin, otherwise no")},
+    {"demand", NULL, JOB(RESOURCES, demand, RESOURCES_COUNT_MAX),
+     OPTION("demand", "K=V", "resources to reserve on the node, like gpu=1, cpu=0.5, memory=64M or slots=2",
+            REPEATABLE, .default_text = "one slot")},
+    {"wait_limit", NULL, PLAIN(wait_limit_ms),
+     OPTION("wait-limit", "DUR", "give up on a run that could not start for this long",
+            .default_text = "23h")},
+
+    {"retry", "times", JOB(NUMBER, retry_times, LIMIT_RETRY_COUNT_MAX),
+     OPTION("retry", "N", "retry a failed or timed-out run up to N times", .default_text = "0",
+            .alias = "retries", .heading = "Failures and retries"), JOB_KEY_REQUIRED},
+    {"retry", "delay", JOB(SPAN, retry_delay_ms, ANY_SPAN),
+     OPTION("retry-delay", "DUR", "wait this long before a retry; no wait exceeds 24h")},
+    {"retry", "growth", TYPE(TEXT, 0),
+     OPTION("retry-growth", "linear|FACTOR", "backoff: add one delay with each retry, or multiply "
+            "the wait by "
+            "a factor from 1 to 100", .default_text = "1"), .read = read_growth, .print = print_growth},
+    {"retry", "jitter", JOB(SPAN, retry_jitter_ms, ANY_SPAN),
+     OPTION("retry-jitter", "DUR", "add up to this much jitter to each wait")},
+    {"retry_on", NULL, PLAIN(retry_on),
+     OPTION("retry-on", "any|other", "other retries on a node where the run has not failed yet, if there is "
+            "one", .default_text = "any")},
+    {"on_lost", NULL, PLAIN(on_lost),
+     OPTION("on-lost", "rerun|report", "if a node dies during a run: run it again, or only record it as lost",
+            .default_text = "rerun")},
+    {"total_limit", NULL, PLAIN(total_limit_ms),
+     OPTION("total-limit", "DUR", "deadline counted from the due time, including all waiting and retries")},
+    {"pause_after", NULL, PLAIN(pause_after),
+     OPTION("pause-after", "N", "pause the job after N consecutive failed due times, until `katydid "
+            "resume`")},
+    {"success_codes", NULL, PLAIN(success_codes),
+     OPTION("success-codes", "LIST", "exit codes that count as success, like 0,3", .default_text = "0")},
+    {"success_pattern", NULL, PLAIN(success_pattern),
+     OPTION("success-pattern", "TEXT", "succeed only if an output line contains this text, whatever the exit "
+            "code"), .check = check_output_pattern},
+    {"failure_pattern", NULL, PLAIN(failure_pattern),
+     OPTION("failure-pattern", "TEXT", "fail if an output line contains this text, even if the run would "
+            "otherwise succeed"), .check = check_output_pattern},
+
+    {"output_limit", NULL, PLAIN(output_limit_bytes),
+     OPTION("output-limit", "SIZE", "how much output to keep per run; the middle of longer output is dropped",
+            .default_text = "1M", .heading = "Output and history")},
+    {"keep", NULL, TYPE(MAP, 0),
+     NO_OPTION("history retention: a finished run and its output are deleted when either limit is exceeded")},
+    {"keep", "for", JOB(SPAN, keep_ms, ANY_SPAN), NO_OPTION("how long to keep history",
+            .default_text = "30d")},
+    {"keep", "runs", JOB(NUMBER, keep_runs, KEEP_RUNS_MAX),
+     NO_OPTION("how many of the most recent due times to keep; 0 selects the default",
+            .default_text = "100")},
+    {0},
+};
+// clang-format on
+
+const struct command_option job_keys_top_level[] = {
+    {"katydid", .help = "the format version; required, and must be 1", .heading = "Top-level keys"},
+    {"namespace", .help = "the namespace of jobs not named NAMESPACE/NAME", .default_text = "main"},
+    {"defaults", .help = "keys for every job in the file that does not set them itself"},
+    {"jobs", .help = "a map from job names to jobs; required"},
+};
+
+const struct job_key *job_keys_next(const struct job_key *key)
+{
+    const struct job_key *row = key + 1;
+    while (row->name && strcmp(row->name, key->name) == 0)
+        row++;
+    return row;
+}
+
+const struct job_key *job_keys_find(const char *name)
+{
+    for (const struct job_key *row = job_keys; row->name; row++)
+        if (strcmp(row->name, name) == 0)
+            return row;
+    return NULL;
+}
+
+const struct command_option *job_keys_option(size_t index)
+{
+    static const struct command_option *options[COUNT_OF(job_keys)];
+    static size_t count;
+    for (const struct job_key *row = count ? NULL : job_keys; row && row->name; row++) {
+        bool is_new = row->option.name != NULL;
+        for (size_t i = 0; is_new && i < count; i++)
+            is_new = strcmp(options[i]->name, row->option.name) != 0;
+        if (is_new)
+            options[count++] = &row->option;
+    }
+    return index < count ? options[index] : NULL;
+}
+
+static struct job_file_node *copy_node(const struct job_file_node *node, struct arena *arena)
+{
+    return memcpy(arena_alloc(arena, 1, sizeof *node), node, sizeof *node);
+}
+
+struct job_file_node *job_keys_expand(const struct job_key *key, const struct job_file_node *node,
+                                      struct arena *arena)
+{
+    const struct job_key *main = key, *end = job_keys_next(key);
+    struct job_file_node *first = copy_node(node, arena), *second = NULL;
+    for (const struct job_key *row = key; node->text && !second && row < end; row++) {
+        const char *separator = row->separator ? strstr(node->text, row->separator) : NULL;
+        if (!separator)
+            continue;
+        main = row - 1;
+        first->text = arena_text(arena, bytes_of(node->text, (size_t)(separator - node->text)));
+        second = copy_node(node, arena);
+        second->text = separator + strlen(row->separator);
+        second->place.column += node->place.line ? (size_t)(second->text - node->text) : 0;
+    }
+    if (node->kind == JOB_FILE_MAP || !main->subkey)
+        return first;
+    struct job_file_node *map = job_file_map(arena);
+    map->place = node->place;
+    job_file_set(arena, map, main->subkey, first);
+    if (second)
+        job_file_set(arena, map, main[1].subkey, second);
+    return map;
+}

@@ -1,0 +1,245 @@
+#include "node/cli/jobfile/job_schema.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "node/cli/jobfile/job_keys.h"
+#include "node/cli/jobfile/job_spread.h"
+#include "node/cli/jobfile/job_trigger.h"
+#include "node/cli/jobfile/preview.h"
+#include "node/calendar/due.h"
+#include "node/calendar/zone.h"
+
+enum { KEY_COUNT_MAX = 96 };
+
+// ---- reading by the table of keys ----
+
+static bool read_row(struct job_reading *reading, const struct job_key *row, const struct job_file_node *node)
+{
+    if (row->flags & JOB_KEY_CHECK_READS)
+        return true;
+    return row->read ? row->read(reading, node)
+                     : job_field_read(reading, row->field, row->option.argument, node);
+}
+
+static bool read_nested(struct job_reading *reading, const struct job_key *key,
+                        const struct job_file_node *map)
+{
+    const struct job_key *first = key + !key->subkey, *end = job_keys_next(key);
+    const char *names[KEY_COUNT_MAX];
+    for (const struct job_key *row = first; row < end; row++)
+        names[row - first] = row->subkey;
+    if (!job_value_check_keys(&reading->value, map, names, (size_t)(end - first)))
+        return false;
+    for (const struct job_key *row = first; row < end; row++) {
+        const struct job_file_node *node = job_file_find(map, row->subkey);
+        if (!node && row->flags & JOB_KEY_REQUIRED)
+            return job_reading_fail(reading, map, "`%s` is missing", row->subkey);
+        if (!node && row->flags & JOB_KEY_STORES_DEFAULT)
+            node = job_file_scalar(reading->value.arena, row->option.default_text);
+        if (!node && row->field->kind == JOB_FIELD_WORDS)
+            reading->trigger->changes = (uint32_t)row->field->max; // default to all choices
+        if (node && !read_row(reading, row, node))
+            return false;
+    }
+    return true;
+}
+
+static bool read_value(struct job_reading *reading, const struct job_key *key,
+                       const struct job_file_node *node)
+{
+    size_t index = reading->definition->trigger_count;
+    if (key->trigger && index == LIMIT_TRIGGER_COUNT_MAX)
+        return job_reading_fail(reading, node, "more than %d triggers", LIMIT_TRIGGER_COUNT_MAX);
+    reading->trigger = key->trigger ? &reading->triggers[index] : NULL;
+    if (key->trigger) {
+        *reading->trigger = (struct definition_trigger){.kind = key->trigger};
+        reading->trigger_places[index] = node->place;
+    }
+    bool has_subkeys = job_keys_next(key)[-1].subkey != NULL;
+    if (has_subkeys)
+        node = job_keys_expand(key, node, reading->value.arena);
+    if (!(has_subkeys && node->kind == JOB_FILE_MAP ? read_nested : read_row)(reading, key, node) ||
+        (key->check && !key->check(reading, node)))
+        return false;
+    reading->definition->trigger_count += key->trigger != 0;
+    return true;
+}
+
+// Reads the job's own value of `key`, or else the one under `defaults:`.
+static bool read_key(struct job_reading *reading, const struct job_key *key, const struct job_file_node *map)
+{
+    const struct job_file_node *node = job_file_find(map, key->name);
+    reading->value.error->key = key->name;
+    if (!node && !(node = job_file_find(reading->context->defaults, key->name)))
+        return true;
+    if (!(key->flags & JOB_KEY_REPEATS))
+        return read_value(reading, key, node);
+    for (size_t i = 0; job_file_item(node, i); i++)
+        if (!read_value(reading, key, job_file_item(node, i)))
+            return false;
+    return job_file_item(node, 0) || job_reading_fail(reading, node, "the list is empty");
+}
+
+static bool read_keys(struct job_reading *reading, const struct job_file_node *map)
+{
+    const struct job_key *zone = job_keys_find("zone"); // read first, because times depend on it
+    if (!read_key(reading, zone, map))
+        return false;
+    for (const struct job_key *key = job_keys; key->name; key = job_keys_next(key))
+        if (key != zone && !read_key(reading, key, map))
+            return false;
+    reading->value.error->key = NULL;
+    return true;
+}
+
+static bool may_be_default(const struct job_key *key)
+{
+    return key && !key->trigger && !(key->flags & JOB_KEY_PER_JOB);
+}
+
+static bool check_keys(const struct job_value *value, const struct job_file_node *map, bool are_defaults)
+{
+    const char *names[KEY_COUNT_MAX];
+    size_t count = 0;
+    for (const struct job_key *key = job_keys; key->name; key = job_keys_next(key)) {
+        assert(count < KEY_COUNT_MAX);
+        if (!are_defaults || may_be_default(key))
+            names[count++] = key->name;
+    }
+    return job_value_check_keys(value, map, names, count);
+}
+
+// ---- checks of the whole job ----
+
+static bool check_triggers(struct job_reading *reading, const struct job_file_node *map)
+{
+    struct preview preview;
+    struct preview_error error;
+    if (reading->definition->trigger_count == 0)
+        return job_reading_fail(
+            reading, map,
+            "no trigger: add one of cron, daily, weekly, every, at, event, file, after, boot or member");
+    int outcome = preview_open_definition(reading->definition, NULL, &preview, &error);
+    if (outcome == 0) {
+        preview_close(&preview);
+        return true;
+    }
+    const struct job_key *key = job_keys;
+    while (key->trigger != reading->triggers[error.index].kind)
+        key++;
+    reading->value.error->key = key->name;
+    return job_trigger_fail(reading, reading->trigger_places[error.index], &error.error);
+}
+
+// Returns an upper bound on the encoded size of `node`. The recursion is limited by the maximum nesting depth
+// of a file.
+static size_t size_bound(const struct job_file_node *node)
+{
+    size_t size = 2 * NAME_ROOM; // allows for a namespace prefix on the value
+    if (!node || node->kind == JOB_FILE_SCALAR)
+        return node ? size + strlen(node->text) : 0;
+    for (size_t i = 0; i < node->count; i++)
+        size += node->kind == JOB_FILE_LIST
+                    ? size_bound(node->items[i])
+                    : strlen(node->entries[i].key) + size_bound(node->entries[i].value);
+    return size;
+}
+
+// Returns an error message if keys are missing or conflict, otherwise NULL.
+static const char *find_conflict(const struct definition *definition)
+{
+    bool is_anywhere = definition->spread != DEFINITION_SPREAD_ALL && !definition->node[0];
+    if (!definition->argument_count && !definition->shell)
+        return "no command: set run or shell";
+    if (definition->argument_count && definition->shell)
+        return "run and shell cannot be used together";
+    if (job_spread_find_conflict(definition))
+        return job_spread_find_conflict(definition);
+    if (strcmp(definition->zone, "local") == 0 && is_anywhere)
+        return "zone local needs `spread: all` or `node`, to determine which node's zone applies";
+    if (definition->event_input && !due_count_kind(definition, DEFINITION_EVENT))
+        return "`stdin: event` requires an event trigger";
+    if ((due_count_kind(definition, DEFINITION_BOOT) || due_count_kind(definition, DEFINITION_FILE)) &&
+        is_anywhere)
+        return "a boot or file trigger needs `spread: all` or `node`, because it is local to a node";
+    // `count` needs a calendar trigger, because events have no fleet-wide order.
+    if (definition->due_count && !due_count_calendars(definition))
+        return "`count` counts due times, so it requires cron, at, or every from an anchor";
+    return NULL;
+}
+
+static bool check_job(struct job_reading *reading, const struct job_file_node *map)
+{
+    const struct definition *definition = reading->definition;
+    const char *problem = find_conflict(definition);
+    CLEANUP(buffer_deinit) struct buffer encoded = {0};
+    if (problem)
+        return job_reading_fail(reading, map, "%s", problem);
+    if (size_bound(map) + size_bound(reading->context->defaults) > LIMIT_DEFINITION_SIZE_MAX / 2)
+        definition_encode(definition, &encoded);
+    if (encoded.size > LIMIT_DEFINITION_SIZE_MAX - 1024) // reserve for ids, stamps, signature
+        return job_reading_fail(reading, map, "the job takes %zu bytes; the maximum is %d", encoded.size,
+                                LIMIT_DEFINITION_SIZE_MAX - 1024);
+    return true;
+}
+
+static bool fill_user(struct job_reading *reading, const struct job_file_node *map)
+{
+    if (reading->definition->user[0])
+        return true;
+    if (!reading->context->user)
+        return job_reading_fail(reading, map, "%s", reading->context->user_hint);
+    snprintf(reading->definition->user, NAME_ROOM, "%s", reading->context->user);
+    return true;
+}
+
+// Sets the default time zone, which applies unless the job has a `zone` key.
+static void set_default_zone(struct job_reading *reading)
+{
+    char why[ZONE_FILE_WHY_ROOM];
+    const char *zone = reading->context->zone ? reading->context->zone : "UTC";
+    reading->definition->zone = zone;
+    if (!zone_file_open(zone, &reading->zone, why)) {
+        reading->zone = (struct zone_file){"UTC", zone_utc()};
+        reading->definition->zone = "UTC";
+    }
+}
+
+bool job_schema_read(const struct job_file_node *map, const struct job_schema_context *context,
+                     struct arena *arena, struct job_schema_job *job, struct job_file_error *ret_error)
+{
+    struct definition_trigger triggers[LIMIT_TRIGGER_COUNT_MAX]; // temporary, until the count is known
+    struct job_reading reading = {.value = {arena, ret_error},
+                                  .context = context,
+                                  .job = job,
+                                  .definition = &job->definition,
+                                  .triggers = triggers};
+    if (!job_value_is(&reading.value, map, JOB_FILE_MAP, "a map of keys"))
+        return false;
+    arena->ceiling = SIZE_MAX;
+    job->definition.triggers = triggers;
+    set_default_zone(&reading);
+    bool is_read = check_keys(&reading.value, map, false) && read_keys(&reading, map) &&
+                   fill_user(&reading, map) && check_triggers(&reading, map);
+    if (!job->has_zone && !job->needs_zone) // zone is unused, so make it the same everywhere
+        job->definition.zone = "UTC";
+    is_read = is_read && check_job(&reading, map);
+    job->triggers = arena_alloc(arena, job->definition.trigger_count, sizeof *triggers);
+    memcpy(job->triggers, triggers, job->definition.trigger_count * sizeof *triggers);
+    job->definition.triggers = job->triggers;
+    return is_read;
+}
+
+bool job_schema_may_be_default(const char *key)
+{
+    return may_be_default(job_keys_find(key));
+}
+
+bool job_schema_check_defaults(const struct job_file_node *defaults, struct arena *arena,
+                               struct job_file_error *ret_error)
+{
+    struct job_value value = {arena, ret_error};
+    return job_value_is(&value, defaults, JOB_FILE_MAP, "a map of keys") &&
+           check_keys(&value, defaults, true);
+}

@@ -1,0 +1,45 @@
+// job_schema.h - validates the keys of a job and builds its definition.
+//
+// The input is a tree (job_file.h) from either YAML or the options of `add`, so both accept the same keys and
+// give the same errors. Unknown and unimplemented keys are rejected, never ignored. The result has no
+// incarnation, version or stamp yet; job_change.h assigns them.
+#ifndef NODE_CLI_JOBFILE_JOB_SCHEMA_H
+#define NODE_CLI_JOBFILE_JOB_SCHEMA_H
+
+#include "node/cli/jobfile/job_file.h"
+#include "node/cli/output/typed_time.h"
+#include "proto/record/definition.h"
+
+struct job_schema_job {
+    struct definition definition;        // points into the arena of the tree
+    struct definition_trigger *triggers; // mutable alias of definition.triggers
+    struct job_file_position place;      // position of the job's name
+    bool has_zone;                       // the zone is explicit, not the context's or UTC
+    bool needs_zone;                     // a trigger depends on local time
+    // Note about the first time in the job that a daylight saving change skips or repeats, and how it was
+    // resolved. Empty if there is no such time.
+    char dst_note[TYPED_TIME_NOTE_ROOM];
+    struct job_file_position dst_place;
+    uint32_t anchored; // bit i is set if trigger i has an explicit anchor
+};
+
+struct job_schema_context {
+    const struct job_file_node *defaults; // the `defaults:` map, or NULL
+    const char *zone;                     // default time zone, or NULL for UTC
+    const char *user;                     // default user, or NULL if the job must name one
+    const char *user_hint;                // error message for a missing user
+    int64_t now_ms;                       // current time; the default anchor of `every`
+};
+
+// Builds `job` from the keys in `map`. Checks everything that does not need the fleet: triggers compile, user
+// and label names are valid, and the job fits in a record. Returns false and fills *ret_error on failure.
+bool job_schema_read(const struct job_file_node *map, const struct job_schema_context *context,
+                     struct arena *arena, struct job_schema_job *job,
+                     struct job_file_error *ret_error) WARN_UNUSED;
+
+bool job_schema_may_be_default(const char *key);
+// Returns false and fills *ret_error if `defaults` has a key that is not allowed under `defaults:`.
+bool job_schema_check_defaults(const struct job_file_node *defaults, struct arena *arena,
+                               struct job_file_error *ret_error) WARN_UNUSED;
+
+#endif

@@ -1,0 +1,17 @@
+// job_yaml.h - prints a definition as YAML that `apply` reads back unchanged.
+#ifndef NODE_CLI_JOBFILE_JOB_YAML_H
+#define NODE_CLI_JOBFILE_JOB_YAML_H
+
+#include "proto/record/definition.h"
+
+// Returns true if the definition survives encoding and decoding, and is small enough to be signed.
+bool job_yaml_can_print(const struct definition *definition);
+// Appends "name:" and the job's keys, indented by two spaces. `name` is used as the YAML key.
+void job_yaml_print(const struct definition *definition, const char *name, struct buffer *out);
+// Like job_yaml_print for a signed job, but omits automatically chosen `every` anchors. Applying the output
+// keeps the anchors of an existing job; a new job gets new ones.
+void job_yaml_print_brief(const struct definition *definition, const char *name, struct buffer *out);
+// Writes a complete job file to stdout. `jobs` is the output of the functions above.
+void job_yaml_print_file(struct bytes jobs, bool has_jobs);
+
+#endif

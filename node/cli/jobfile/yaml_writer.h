@@ -1,0 +1,22 @@
+// yaml_writer.h - appends YAML values to a buffer in the style of job files.
+//
+// Lists and maps that are empty append nothing. No function ends the last line.
+#ifndef NODE_CLI_JOBFILE_YAML_WRITER_H
+#define NODE_CLI_JOBFILE_YAML_WRITER_H
+
+#include "proto/record/definition.h"
+
+// Appends a string, quoted if YAML or a reader could mistake it for something else.
+void yaml_writer_value(struct buffer *out, const char *text);
+void yaml_writer_text(struct buffer *out, const char *text); // the same, but nothing for NULL or ""
+// Like yaml_writer_text, but several lines become a literal block, indented for a key of a job.
+void yaml_writer_lines(struct buffer *out, const char *text);
+void yaml_writer_comment(struct buffer *out, const char *text); // replaces unsafe characters with ?
+void yaml_writer_duration(struct buffer *out, uint64_t ms);
+void yaml_writer_instant(struct buffer *out, int64_t at_ms);
+void yaml_writer_values(struct buffer *out, const char *const *texts, size_t count); // "[a, b]"
+void yaml_writer_labels(struct buffer *out, const struct labels *labels);            // "{a: b}"
+// Appends a block map, each pair on a new line, indented for a key of a job.
+void yaml_writer_pairs(struct buffer *out, const struct definition_pair *pairs, size_t count);
+
+#endif

@@ -1,0 +1,86 @@
+// keystore.h - a user's key directory: the root and operator keys, and the last verified state of the fleet.
+//
+// `init` or `key request` creates the directory (0700) and its files (0600). The agent never opens it.
+//   root.key        signs the authority log; should be kept on a separate machine or USB stick
+//   spare-root.key  has the same rights and can revoke root.key; should be kept in a third place
+//   operator.key    signs jobs
+//   seen            the newest authority log entry that this user's commands have verified, so that
+//                   an agent cannot later present an older or a different log
+//   proven          cache of verified signatures (signature_cache.h); may be removed at any time
+// A key file is text with `name value` lines. With a passphrase, the seed is encrypted with
+// XChaCha20-Poly1305 under a key derived by Argon2id (crypto_pwhash). The passphrase comes from the terminal
+// or from $KATYDID_PASSPHRASE. A file that other users can read is rejected, and the error shows the chmod
+// command that fixes it.
+//
+// Functions that return int return a command_status and print errors to stderr.
+#ifndef NODE_CLI_KEYS_KEYSTORE_H
+#define NODE_CLI_KEYS_KEYSTORE_H
+
+#include "node/cli/command.h"
+#include "proto/record/envelope.h"
+#include "proto/base/name.h"
+
+enum keystore_role {
+    KEYSTORE_ROOT,
+    KEYSTORE_OPERATOR,
+};
+
+struct keystore_key {
+    enum keystore_role role;
+    struct fleet_id fleet;
+    char name[NAME_ROOM];
+    uint8_t seed[32];
+    struct public_key public_key; // derived from `seed`
+    bool is_sealed;               // true if the key file is encrypted with a passphrase
+};
+
+enum { KEYSTORE_FILE_ROOM = 4096 };
+
+struct keystore_text { // contents of a key file; wipe with sodium_memzero() after use
+    char text[KEYSTORE_FILE_ROOM];
+};
+
+struct keystore_seen {
+    struct fleet_id fleet;
+    uint64_t number; // number of the authority log entry, or 0 for the genesis record
+    struct hash id;
+};
+
+#define KEYSTORE_ROOT_FILE     "root.key"
+#define KEYSTORE_SPARE_FILE    "spare-root.key"
+#define KEYSTORE_OPERATOR_FILE "operator.key"
+
+// Generates a new random key.
+void keystore_generate(enum keystore_role role, const char *name, struct keystore_key *ret_key);
+void keystore_wipe(struct keystore_key *key);
+// Returns a signer that uses `key`. The caller wipes it with sodium_memzero() after use.
+struct envelope_signer keystore_signer(const struct keystore_key *key);
+
+// Creates the key directory and its parents if needed. Fails if other users can access the directory.
+int keystore_prepare(const char *directory) WARN_UNUSED;
+// Like keystore_prepare(), for a new fleet. Fails if the directory already holds keys, so that no key is
+// overwritten.
+int keystore_create(const char *directory) WARN_UNUSED;
+// Returns true if the directory exists. Permissions are checked later, when a key is loaded.
+bool keystore_exists(const char *directory);
+
+// Writes the key durably to a new file and never overwrites an existing one. If `passphrase` is NULL, the key
+// is stored unencrypted.
+int keystore_save(const char *path, const struct keystore_key *key, const char *passphrase) WARN_UNUSED;
+int keystore_load(const char *path, struct keystore_key *ret_key) WARN_UNUSED;
+// The separate steps of loading and saving, for callers that copy a key file unchanged. keystore_read()
+// parses the public fields only and needs no passphrase. keystore_open() also decrypts the seed, and uses
+// `name` in error messages.
+int keystore_read(const char *path, struct keystore_text *ret_file, struct keystore_key *ret_key) WARN_UNUSED;
+int keystore_open(const char *name, const struct keystore_text *file,
+                  struct keystore_key *ret_key) WARN_UNUSED;
+int keystore_write(const char *path, const struct keystore_text *file) WARN_UNUSED;
+// Returns the path of `file` in the key directory. The caller frees it.
+char *keystore_path(const char *directory, const char *file);
+
+// Loads the newest authority log entry that this user has verified. If there is none yet, the result is all
+// zeroes.
+int keystore_load_seen(const char *directory, struct keystore_seen *ret_seen) WARN_UNUSED;
+int keystore_save_seen(const char *directory, const struct keystore_seen *seen) WARN_UNUSED;
+
+#endif

@@ -1,0 +1,152 @@
+#include "node/cli/keys/passphrase.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <signal.h>
+#include <sodium.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <termios.h>
+#include <unistd.h>
+
+#include "node/cli/output/print.h"
+#include "node/os/clock.h"
+#include "proto/base/bytes.h"
+
+// Argon2id costs: low enough for a machine with 64 MB, high enough to slow down guessing.
+enum {
+    OPERATIONS = 4,
+    MEMORY_KIB = 16 * 1024,
+    OPERATIONS_MAX = 64,
+    MEMORY_KIB_MAX = 1024 * 1024,
+};
+
+static const int SIGNALS[] = {SIGINT, SIGTERM};
+static struct { // state to restore after terminal echo was disabled
+    int terminal;
+    struct termios before;
+    struct sigaction actions[COUNT_OF(SIGNALS)];
+} saved;
+
+static void restore_echo(void)
+{
+    tcsetattr(saved.terminal, TCSAFLUSH, &saved.before);
+    for (size_t i = 0; i < COUNT_OF(SIGNALS); i++)
+        sigaction(SIGNALS[i], &saved.actions[i], NULL);
+}
+
+// Restores terminal echo before the signal ends the process. A shell would do this for its own child, but not
+// for a child of `katydid web`.
+static void on_signal(int number)
+{
+    restore_echo();
+    raise(number);
+}
+
+static bool disable_echo(int terminal)
+{
+    saved.terminal = terminal;
+    if (tcgetattr(terminal, &saved.before))
+        return false;
+    struct termios quiet = saved.before;
+    quiet.c_lflag &= (tcflag_t)~ECHO;
+    for (size_t i = 0; i < COUNT_OF(SIGNALS); i++)
+        sigaction(SIGNALS[i], &(struct sigaction){.sa_handler = on_signal}, &saved.actions[i]);
+    tcsetattr(terminal, TCSAFLUSH, &quiet);
+    return true;
+}
+
+// Reads one line from /dev/tty without echo, leaving stdin untouched. Returns false if there is no terminal
+// or no input.
+static bool prompt(const char *question, char **ret_answer)
+{
+    int terminal = open("/dev/tty", O_RDWR | O_CLOEXEC);
+    if (terminal < 0 || !disable_echo(terminal)) {
+        if (terminal >= 0)
+            close(terminal);
+        return false;
+    }
+    char answer[PASSPHRASE_SIZE_MAX + 1];
+    bool is_asked = dprintf(terminal, "%s", question) > 0;
+    ssize_t part =
+        is_asked ? read(terminal, answer, sizeof answer - 1) : -1; // a terminal read returns one line
+    restore_echo();
+    dprintf(terminal, "\n");
+    close(terminal);
+    answer[MAX_OF(part, (ssize_t)0)] = '\0';
+    answer[strcspn(answer, "\n")] = '\0';
+    if (part > 0)
+        *ret_answer = base_copy_text(answer);
+    sodium_memzero(answer, sizeof answer);
+    return part > 0;
+}
+
+int passphrase_ask(const char *what, bool is_new, char **ret_passphrase)
+{
+    const char *given = getenv("KATYDID_PASSPHRASE");
+    if (given && strlen(given) <= PASSPHRASE_SIZE_MAX) {
+        *ret_passphrase = base_copy_text(given);
+        return COMMAND_DONE;
+    }
+    if (!prompt(print_format("passphrase for %s: ", what).text, ret_passphrase))
+        return print_failure(
+            "%s needs a passphrase, but there is no terminal to prompt on; set KATYDID_PASSPHRASE", what);
+    char *again = NULL;
+    bool is_confirmed = !is_new || (prompt("again: ", &again) && strcmp(again, *ret_passphrase) == 0);
+    passphrase_wipe(again);
+    if (is_confirmed)
+        return COMMAND_DONE;
+    passphrase_wipe(*ret_passphrase);
+    *ret_passphrase = NULL;
+    return print_failure("the passphrases do not match; nothing was changed");
+}
+
+void passphrase_wipe(char *passphrase)
+{
+    if (passphrase)
+        sodium_memzero(passphrase, strlen(passphrase));
+    free(passphrase);
+}
+
+static bool derive(const char *passphrase, const uint8_t *salt, uint32_t operations, uint32_t memory_kib,
+                   uint8_t ret_key[32])
+{
+    return crypto_pwhash(ret_key, 32, passphrase, strlen(passphrase), salt, operations,
+                         (size_t)memory_kib * 1024, crypto_pwhash_ALG_ARGON2ID13) == 0;
+}
+
+bool passphrase_seal(const char *passphrase, const uint8_t seed[32],
+                     uint8_t ret_sealed[PASSPHRASE_SEALED_SIZE])
+{
+    uint8_t random[16 + 24], key[32];
+    CLEANUP(buffer_deinit) struct buffer sealed = {0};
+    clock_entropy(random, sizeof random);
+    if (!derive(passphrase, random, OPERATIONS, MEMORY_KIB, key))
+        return false;
+    buffer_add_u32(&sealed, OPERATIONS);
+    buffer_add_u32(&sealed, MEMORY_KIB);
+    buffer_add(&sealed, random, sizeof random);
+    memcpy(ret_sealed, sealed.data, sealed.size);
+    crypto_aead_xchacha20poly1305_ietf_encrypt(ret_sealed + sealed.size, NULL, seed, 32, ret_sealed,
+                                               sealed.size, NULL, random + 16, key);
+    sodium_memzero(key, sizeof key);
+    return true;
+}
+
+bool passphrase_open(const char *passphrase, const uint8_t sealed[PASSPHRASE_SEALED_SIZE],
+                     uint8_t ret_seed[32])
+{
+    enum { HEAD = 4 + 4 + 16 + 24 };
+    uint8_t key[32];
+    struct reader reader = reader_of(bytes_of(sealed, PASSPHRASE_SEALED_SIZE));
+    uint32_t operations = reader_u32(&reader), memory_kib = reader_u32(&reader);
+    if (operations == 0 || operations > OPERATIONS_MAX || memory_kib < 8 || memory_kib > MEMORY_KIB_MAX)
+        return false;
+    if (!derive(passphrase, sealed + 8, operations, memory_kib, key))
+        return false;
+    bool is_open = crypto_aead_xchacha20poly1305_ietf_decrypt(ret_seed, NULL, NULL, sealed + HEAD, 32 + 16,
+                                                              sealed, HEAD, sealed + 8 + 16, key) == 0;
+    sodium_memzero(key, sizeof key);
+    return is_open;
+}

@@ -1,0 +1,28 @@
+// passphrase.h - prompts for a passphrase and uses it to encrypt (seal) a 32-byte key.
+//
+// Sealed format: {operations u32, memory in KiB u32, salt 16, nonce 24, ciphertext and tag 48}. Argon2id
+// derives the encryption key with the stored cost parameters, which are bounds-checked on reading. The cipher
+// is XChaCha20-Poly1305.
+#ifndef NODE_CLI_KEYS_PASSPHRASE_H
+#define NODE_CLI_KEYS_PASSPHRASE_H
+
+#include "proto/base/base.h"
+
+enum {
+    PASSPHRASE_SEALED_SIZE = 4 + 4 + 16 + 24 + 32 + 16,
+    PASSPHRASE_SIZE_MAX = 1024,
+};
+
+// Returns $KATYDID_PASSPHRASE, or else prompts on the terminal (twice if `is_new`). `what` names the
+// protected object in the prompt, like "the key". Returns a command_status.
+int passphrase_ask(const char *what, bool is_new, char **ret_passphrase) WARN_UNUSED;
+void passphrase_wipe(char *passphrase); // Zeroes and frees the passphrase. Accepts NULL.
+
+// Encrypts `seed` with the passphrase. Returns false if there is not enough memory for Argon2id.
+bool passphrase_seal(const char *passphrase, const uint8_t seed[32],
+                     uint8_t ret_sealed[PASSPHRASE_SEALED_SIZE]) WARN_UNUSED;
+// Decrypts a sealed seed. Returns false if the passphrase is wrong or the data is damaged.
+bool passphrase_open(const char *passphrase, const uint8_t sealed[PASSPHRASE_SEALED_SIZE],
+                     uint8_t ret_seed[32]) WARN_UNUSED;
+
+#endif

@@ -1,0 +1,340 @@
+#include "node/cli/notify/alert_message.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "node/cli/jobfile/zone_file.h"
+#include "node/cli/output/local_time.h"
+#include "node/cli/output/print.h"
+#include "node/cli/output/terminal.h"
+#include "node/core/job/jobs.h"
+#include "node/os/clock.h"
+#include "proto/record/definition.h"
+#include "proto/reason/reason.h"
+
+enum {
+    TAIL_SIZE = 16 * 1024,
+    ROW_COUNT = 100, // number of history rows to fetch
+    CLAIM_MS = 2000, // clock tolerance for runs that are listed by claim time, not due time
+};
+
+void letter_deinit(struct letter *letter)
+{
+    buffer_deinit(&letter->text);
+}
+
+// --- escaping ---
+
+PRINTF_LIKE(2, 3) static void set_title(struct letter *letter, const char *format, ...)
+{
+    FORMAT_TEXT(letter->title, format);
+    for (char *c = letter->title; *c; c++)
+        if (*c < ' ' || *c > '~')
+            *c = '?';
+}
+
+// Returns the node name if it is valid, or else "?". The name comes from a possibly compromised agent and
+// ends up in an argument of a program that may run as root.
+static const char *checked_name(const char *node)
+{
+    return name_is_valid(bytes_of_text(node)) ? node : "?";
+}
+
+static void add_escaped(struct letter *letter, struct bytes line)
+{
+    CLEANUP(buffer_deinit) struct buffer safe = {0};
+    terminal_escape(line, TERMINAL_MANY_LINES, &safe);
+    size_t size = MIN_OF(safe.size, (size_t)LETTER_LINE_SIZE);
+    while (size < safe.size && (safe.data[size] & 0xc0) == 0x80)
+        size--;
+    for (size_t i = 0; i < size; i++)
+        buffer_add_u8(&letter->text, safe.data[i] == '\n' ? ' ' : safe.data[i]);
+    buffer_add_text(&letter->text, size < safe.size ? "...\n" : "\n");
+}
+
+PRINTF_LIKE(2, 3) static void add_line(struct letter *letter, const char *format, ...)
+{
+    char line[2 * LETTER_LINE_SIZE];
+    FORMAT_TEXT(line, format);
+    add_escaped(letter, bytes_of_text(line));
+}
+
+static struct print_text time_text(int64_t at_ms)
+{
+    return local_time_short(zone_file_local().zone, at_ms / 1000 * 1000, clock_wall_ms());
+}
+
+// --- the log ---
+
+void letter_find_tail(struct client *client, const struct run_id *run, size_t line_count, struct buffer *out)
+{
+    const struct print_text id = print_hex(run, sizeof *run);
+    struct control_reply reply;
+    CLEANUP(buffer_deinit) struct buffer tail = {0};
+    client_send(client, &(struct control_request){.kind = CONTROL_LOGS, .run = id.text});
+    while (client_next(client, CONTROL_REPLY_LOG, &reply)) {
+        if (reply.is.log.stream)
+            buffer_add(&tail, reply.is.log.data.data, reply.is.log.data.size);
+        if (tail.size > TAIL_SIZE)
+            buffer_drop_front(&tail, tail.size - TAIL_SIZE);
+    }
+    while (tail.size && (tail.data[tail.size - 1] == '\n' || tail.data[tail.size - 1] == '\r'))
+        tail.size--;
+    size_t start = tail.size;
+    while (start && (tail.data[start - 1] != '\n' || --line_count))
+        start--;
+    if (tail.size)
+        buffer_add(out, tail.data + start, tail.size - start);
+}
+
+// Quotes the last lines of the run's output, each prefixed with "| " so that it cannot pass for katydid's own
+// text. Of a line with carriage returns, such as a progress bar, only the final state is kept.
+static void add_tail(struct client *client, const struct run_id *run, struct letter *letter)
+{
+    CLEANUP(buffer_deinit) struct buffer tail = {0};
+    letter_find_tail(client, run, LETTER_LINE_COUNT, &tail);
+    if (tail.size)
+        buffer_add_u8(&letter->text, '\n');
+    for (size_t at = 0; at < tail.size;) {
+        const uint8_t *start = tail.data + at, *end = memchr(start, '\n', tail.size - at);
+        size_t size = end ? (size_t)(end - start) : tail.size - at;
+        at += size + 1;
+        size -= size && start[size - 1] == '\r';
+        const uint8_t *back = memrchr(start, '\r', size);
+        buffer_add_text(&letter->text, "| ");
+        add_escaped(letter,
+                    back ? bytes_of(back + 1, size - (size_t)(back + 1 - start)) : bytes_of(start, size));
+    }
+}
+
+// --- jobs ---
+
+struct findings {
+    struct arena arena; // holds the strings of this struct
+    char job[NAME_JOB_ROOM];
+    const char *problem;     // why the job cannot run, or ""
+    struct control_run bad;  // the run that the alert is about; status is LEDGER_OPEN if not found
+    struct control_run part; // the first failed task of `bad`, if that is a fan-out run
+    struct control_run good; // the newest successful run
+    uint64_t in_a_row;       // consecutive failures up to `bad`, within the fetched rows
+    bool is_count_exact;     // true if `in_a_row` is exact rather than a lower bound
+};
+
+static struct control_run copy_row(struct findings *found, const struct control_run *row)
+{
+    struct control_run kept = *row;
+    kept.node = arena_text(&found->arena, bytes_of_text(row->node));
+    kept.reason = arena_text(&found->arena, bytes_of_text(row->reason));
+    kept.part_text = arena_text(&found->arena, bytes_of_text(row->part_text));
+    kept.job = kept.owner = kept.trigger_text = "";
+    return kept;
+}
+
+static int find_job(struct client *client, const struct news *news, struct findings *found)
+{
+    struct control_reply reply;
+    client_send(client, &(struct control_request){.kind = CONTROL_JOBS, .local = true});
+    while (client_next(client, CONTROL_REPLY_JOB, &reply)) {
+        const struct node_id subject = news_subject(reply.is.job.job, reply.is.job.life);
+        if (!node_id_equal(&subject, &news->subject))
+            continue;
+        snprintf(found->job, sizeof found->job, "%s", reply.is.job.job);
+        found->problem = arena_text(&found->arena, bytes_of_text(reply.is.job.problem));
+    }
+    return client_end(client);
+}
+
+static bool has_failed(const struct control_run *row)
+{
+    return jobs_is_failure(&(struct jobs_last){row->due_ms, row->status});
+}
+
+// Updates `found` with one history row; rows arrive newest first. Returns true if this is the run that the
+// alert is about.
+static bool scan_row(struct findings *found, const struct news *news, const struct control_run *row)
+{
+    bool is_match = !found->bad.status && row->status == news->status &&
+                    row->due_ms <= news->bad_ms + CLAIM_MS * !hash_is_zero(&row->cause);
+    if (is_match)
+        found->bad = copy_row(found, row);
+    if (row->status == LEDGER_OK && !found->good.status)
+        found->good = copy_row(found, row);
+    found->is_count_exact |= found->bad.status && row->status == LEDGER_OK;
+    if (found->bad.status && !found->is_count_exact && has_failed(row))
+        found->in_a_row += MAX_OF(row->count, UINT64_C(1));
+    return is_match;
+}
+
+// Fetches the job's recent history. Errors are ignored, because the alert is sent even without these details.
+static void find_rows(struct client *client, const struct news *news, struct findings *found)
+{
+    struct control_reply reply;
+    size_t count = 0;
+    bool is_match = false;
+    client_send(client,
+                &(struct control_request){.kind = CONTROL_RUNS, .job = found->job, .limit = ROW_COUNT});
+    while (client_next(client, CONTROL_REPLY_RUN, &reply)) {
+        const struct control_run *row = &reply.is.run;
+        count += !row->is_part;
+        if (!row->is_part)
+            is_match = scan_row(found, news, row);
+        else if (is_match && !found->part.status && has_failed(row))
+            found->part = copy_row(found, row);
+    }
+    found->is_count_exact |= count < ROW_COUNT;
+}
+
+static const struct control_run *failed_row(const struct findings *found)
+{
+    return found->part.status ? &found->part : &found->bad;
+}
+
+// Describes the outcome for the title, like "failed on nas: exit 12".
+static struct print_text describe_end(const struct news *news, const struct findings *found)
+{
+    const struct control_run *row = failed_row(found);
+    bool has_node = row->status && news->status > LEDGER_MISSED && row->node[0],
+         is_failure = row->status == LEDGER_FAILED;
+    struct print_text how = {""};
+    if (is_failure && row->signal > 0)
+        how = print_format(": signal %d", (int)row->signal);
+    else if (is_failure && row->exit_code > 0)
+        how = print_format(": exit %d", (int)row->exit_code);
+    return print_format("%s%s%s%s", print_outcome(news->status), has_node ? " on " : "",
+                        has_node ? checked_name(row->node) : "", how.text);
+}
+
+// Adds a line like "due Sun 02:30, took 48s, 3 times in a row", followed by the reason for the failure.
+static void add_facts(const struct news *news, const struct findings *found, struct letter *letter)
+{
+    const struct control_run *bad = &found->bad, *row = failed_row(found);
+    CLEANUP(buffer_deinit) struct buffer line = {0};
+    buffer_add_format(&line, "%s %s", hash_is_zero(&bad->cause) ? "due" : "started",
+                      time_text(bad->status ? bad->due_ms : news->bad_ms).text);
+    if (bad->count > 1)
+        buffer_add_format(&line, " to %s", time_text(bad->last_due_ms).text);
+    if (row->started_ms && row->ended_ms > row->started_ms)
+        buffer_add_format(&line, ", took %s", print_duration(row->ended_ms - row->started_ms).text);
+    if (row->attempt > 1)
+        buffer_add_format(&line, ", %u attempts", (unsigned)row->attempt);
+    if (found->in_a_row > 1)
+        buffer_add_format(&line, ", %s%llu times in a row", found->is_count_exact ? "" : "at least ",
+                          (unsigned long long)found->in_a_row);
+    add_escaped(letter, buffer_view(&line));
+    const char *reason = news->status == LEDGER_BLOCKED && found->problem[0] ? found->problem
+                         : row->status                                       ? row->reason
+                                                                             : "";
+    // The title already has the exit code.
+    bool is_in_title = row->status == LEDGER_FAILED && row->exit_code > 0 &&
+                       strcmp(reason, reason_make(REASON_EXIT, row->exit_code, "").packed) == 0;
+    if (reason[0] && !is_in_title)
+        add_line(letter, "%s%s%s", found->part.status ? row->part_text : "", found->part.status ? ": " : "",
+                 reason_text(reason).text);
+}
+
+static void add_last_success(const struct findings *found, struct letter *letter)
+{
+    const struct control_run *good = &found->good;
+    if (good->status)
+        add_line(letter, "ok %s%s%s", time_text(MAX_OF(good->ended_ms, good->last_due_ms)).text,
+                 good->node[0] ? " on " : "", good->node);
+}
+
+static void format_job_alert(struct client *client, const struct news *news, const struct findings *found,
+                             struct letter *letter)
+{
+    const struct control_run *row = failed_row(found);
+    const char *name = letter->subject;
+    const char *channel = definition_channel_name(found->job);
+    if (news->kind == NEWS_RECOVERED) {
+        set_title(letter, "%s has recovered", name);
+        add_last_success(found, letter);
+        buffer_add_u8(&letter->text, '\n');
+        add_line(letter, "katydid runs %s", name);
+        return;
+    }
+    set_title(letter, "%s%s %s%s", news->kind == NEWS_REMINDER ? "still: " : "", name,
+              describe_end(news, found).text, news->kind == NEWS_TRANSIENT ? ", and has recovered" : "");
+    add_facts(news, found, letter);
+    if (found->good.last_due_ms > news->bad_ms)
+        add_last_success(found, letter);
+    if (row->output_bytes)
+        add_tail(client, &row->run, letter);
+    buffer_add_u8(&letter->text, '\n');
+    if (channel)
+        add_line(letter, "katydid notify test %s", channel);
+    else if (row->output_bytes)
+        add_line(letter, "katydid logs %s", print_hex(&row->run, 4).text);
+    else
+        add_line(letter, "katydid %s %s", news->status == LEDGER_MISSED ? "runs" : "why", name);
+}
+
+static int write_job_alert(struct client *client, const struct news *news, struct letter *letter)
+{
+    struct findings found = {.arena.ceiling = SIZE_MAX};
+    int status = find_job(client, news, &found);
+    if (status == COMMAND_DONE && found.job[0]) {
+        snprintf(letter->subject, sizeof letter->subject, "%s", name_short_job(found.job));
+        find_rows(client, news, &found);
+        format_job_alert(client, news, &found, letter);
+    }
+    arena_deinit(&found.arena);
+    return status;
+}
+
+// --- nodes ---
+
+static void format_node_alert(const struct news *news, struct letter *letter)
+{
+    const char *name = letter->subject;
+    const struct print_text since = time_text(news->bad_ms),
+                            span = print_duration((news->at_ms - news->bad_ms) / 1000 * 1000);
+    if (news->kind == NEWS_RECOVERED) {
+        set_title(letter, "%s is back", name);
+        add_line(letter, "it had been offline since %s, for %s", since.text, span.text);
+        return;
+    }
+    set_title(letter, "%s%s is offline", news->kind == NEWS_REMINDER ? "still: " : "", name);
+    add_line(letter, "it has not responded since %s, for %s", since.text, span.text);
+    add_line(letter, "to remove it permanently: katydid expel %s", name);
+    buffer_add_text(&letter->text, "\nkatydid status\n");
+}
+
+static int write_node_alert(struct client *client, const struct news *news, struct letter *letter)
+{
+    struct control_reply reply;
+    client_send(client, &(struct control_request){.kind = CONTROL_MEMBERS});
+    while (client_next(client, CONTROL_REPLY_MEMBER, &reply))
+        if (node_id_equal(&reply.is.member.node, &news->subject))
+            snprintf(letter->subject, sizeof letter->subject, "%s", checked_name(reply.is.member.name));
+    if (letter->subject[0])
+        format_node_alert(news, letter);
+    return client_end(client);
+}
+
+int letter_write(struct client *client, const struct news *news, const char *channel,
+                 struct letter *ret_letter)
+{
+    static const char *const KINDS[] = {[NEWS_FAILING] = "bad",
+                                        [NEWS_REMINDER] = "reminder",
+                                        [NEWS_RECOVERED] = "well",
+                                        [NEWS_TRANSIENT] = "passed"};
+    struct letter *letter = ret_letter;
+    struct control_reply reply;
+    char fleet[NAME_ROOM];
+    *letter = (struct letter){.kind = news ? KINDS[news->kind] : "test"};
+    int status = client_ask_self(client, &reply);
+    if (status != COMMAND_DONE)
+        return status;
+    snprintf(letter->node, sizeof letter->node, "%s", reply.is.status.node_name);
+    snprintf(fleet, sizeof fleet, "%s", reply.is.status.fleet_name);
+    if (news) {
+        status =
+            news->status ? write_job_alert(client, news, letter) : write_node_alert(client, news, letter);
+    } else {
+        set_title(letter, "a test of %s", channel);
+        add_line(letter, "Alerts about jobs and nodes will arrive here.");
+    }
+    add_line(letter, "(fleet %s, sent by %s)", fleet, letter->node);
+    return status;
+}

@@ -1,0 +1,37 @@
+// alert_message.h - composes an alert message: what happened, why, the last lines of the log and a suggested
+// command.
+//
+// Reasons and job output come from other nodes and are untrusted. They never appear in the title, which is
+// printable ASCII and safe to use in a header. In the body they are escaped as for a terminal and truncated.
+#ifndef NODE_CLI_NOTIFY_ALERT_MESSAGE_H
+#define NODE_CLI_NOTIFY_ALERT_MESSAGE_H
+
+#include "node/cli/client/client.h"
+#include "node/core/alerts/alert_policy.h"
+
+enum {
+    LETTER_TITLE_ROOM = 256,
+    LETTER_LINE_COUNT = 5, // number of log lines to quote
+    // Bytes per line; keeps the message below 4096 bytes, above which ntfy sends an attachment
+    LETTER_LINE_SIZE = 300,
+};
+
+struct letter {
+    char title[LETTER_TITLE_ROOM]; // "" if the job or node no longer exists and nothing should be sent
+    struct buffer text;            // owned; the body as newline-terminated lines of valid UTF-8
+    char subject[NAME_JOB_ROOM];   // name of the job or node that the alert is about
+    const char *kind;              // "bad", "reminder", "well", "passed" or "test"
+    char node[NAME_ROOM];          // name of the sending node
+};
+
+// Composes the message for an alert with details from the agent, or a test message if `news` is NULL. Returns
+// a command_status and prints errors to stderr. Call letter_deinit() even after a failure.
+int letter_write(struct client *client, const struct news *news, const char *channel,
+                 struct letter *ret_letter) WARN_UNUSED;
+void letter_deinit(struct letter *letter);
+
+// Appends the last `line_count` lines of a run's output, unescaped. Appends nothing if the log is
+// unavailable.
+void letter_find_tail(struct client *client, const struct run_id *run, size_t line_count, struct buffer *out);
+
+#endif

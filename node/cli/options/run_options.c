@@ -1,0 +1,138 @@
+#include "node/cli/options/run_options.h"
+
+#include <string.h>
+
+#include "crdt/directory_node.h"
+#include "crdt/scope.h"
+#include "node/cli/client/nodes.h"
+#include "node/cli/output/print.h"
+
+static int read_variables(const struct command_line *line, struct order_options *storage, struct order *order)
+{
+    const char *text;
+    order->variables = storage->variables;
+    for (size_t i = 0; (text = command_line_find_nth(line, "env", i)); i++) {
+        if (i == ORDER_VARIABLE_COUNT_MAX)
+            return print_usage(
+                "--env: a manual run accepts at most %d variables; put the others into the job",
+                ORDER_VARIABLE_COUNT_MAX);
+        storage->variables[order->variable_count++] = text;
+        const char *problem = order_variable_problem(order, i);
+        if (problem)
+            return print_usage("--env: `%.*s` %s", (int)MIN_OF(strcspn(text, "="), (size_t)80), text,
+                               problem);
+    }
+    return COMMAND_DONE;
+}
+
+static bool are_utf8(const char *const *words, size_t count)
+{
+    for (size_t i = 0; i < count; i++)
+        if (!name_is_text(bytes_of_text(words[i]), ORDER_OVERRIDE_SIZE_MAX))
+            return false;
+    return true;
+}
+
+static int check_changes(const struct command_line *line, const struct order *order)
+{
+    if (command_line_has(line, "from"))
+        return print_usage(
+            "--from: past due times run as the job is defined; omit --env and replacement arguments");
+    if (order->argument_count > ORDER_ARGUMENT_COUNT_MAX)
+        return print_usage("%zu arguments given, but a manual run accepts at most %d; pass them in a file",
+                           order->argument_count, ORDER_ARGUMENT_COUNT_MAX);
+    if (order_override_size(order) > ORDER_OVERRIDE_SIZE_MAX)
+        return print_usage("arguments and variables total %zu bytes, but a manual run accepts at most %d; "
+                           "pass them in a file",
+                           order_override_size(order), ORDER_OVERRIDE_SIZE_MAX);
+    if (!are_utf8(order->arguments, order->argument_count) ||
+        !are_utf8(order->variables, order->variable_count))
+        return print_usage("an argument or variable is not UTF-8 text; pass it in a file");
+    return COMMAND_DONE;
+}
+
+static int read_changes(const struct command_line *line, const struct session *session,
+                        struct order_options *storage, struct order *order)
+{
+    const struct definition *definition = &session->view.signed_.definition;
+    order->has_arguments = line->has_rest;
+    order->arguments = line->rest;
+    order->argument_count = line->rest_count;
+    RETURN_IF_ERROR(read_variables(line, storage, order));
+    if (!order->has_arguments && !order->variable_count)
+        return COMMAND_DONE;
+    memcpy(order->user, definition->user, sizeof order->user);
+    RETURN_IF_ERROR(check_changes(line, order));
+    return sign_check(&session->signer, SCOPE_DEFINE, order->namespace_name, order->user);
+}
+
+static int check_node(const struct session *session, const struct directory_node *node)
+{
+    const struct definition *definition = &session->view.signed_.definition;
+    const struct authority_log_operator *by = session->signer.operator_;
+    const char *job = name_short_job(session->view.job);
+    if (node->is_revoked || node->has_lost_name)
+        return print_failure(
+            "--on %s: the node is no longer in the fleet; `katydid members` lists the current nodes",
+            node->name);
+    if (definition->node[0] && strcmp(definition->node, node->name) != 0)
+        return print_failure("--on %s: %s is pinned to %s; omit --on to run it there", node->name, job,
+                             definition->node);
+    if (!definition_allows_name(definition, node->name))
+        return print_failure("--on %s: %s excludes this node; see `katydid show %s`", node->name, job, job);
+    if (!labels_cover(&node->labels, &definition->where))
+        return print_failure("--on %s: the node lacks labels that %s requires; see `katydid show %s`",
+                             node->name, job, job);
+    if (definition->parts.kind == PARTS_NODES)
+        return print_failure("--on %s: %s must run on %u nodes to succeed; omit --on", node->name, job,
+                             (unsigned)definition->parts.count);
+    if (!scope_has_node(&by->grants[by->grant_count - 1].scope, &node->labels))
+        return print_failure("--on %s: operator %s may only use nodes with the labels of its scope",
+                             node->name, by->name);
+    return COMMAND_DONE;
+}
+
+// Fails if the target node is offline. A job that is pinned or runs on all nodes is exempt, because the
+// target owns the job and finds the request when it comes back.
+static int check_alive(struct session *session, const struct directory_node *node)
+{
+    const struct definition *definition = &session->view.signed_.definition;
+    struct control_reply reply;
+    bool is_alive = false;
+    if (definition->node[0] || definition->spread == DEFINITION_SPREAD_ALL)
+        return COMMAND_DONE;
+    client_send(&session->client, &(struct control_request){.kind = CONTROL_MEMBERS});
+    while (client_next(&session->client, CONTROL_REPLY_MEMBER, &reply))
+        is_alive |=
+            node_id_equal(&reply.is.member.node, &node->id) && reply.is.member.state <= CONTROL_SUSPECT;
+    RETURN_IF_ERROR(client_end(&session->client));
+    if (!is_alive)
+        return print_failure("--on %s: the node appears to be offline; see `katydid members`", node->name);
+    return COMMAND_DONE;
+}
+
+// Resolves --on and sets the request's target node. A pinned job gets no target, which lets other nodes
+// record that its node was offline.
+static int read_target(const char *text, struct session *session, struct order_options *storage,
+                       struct order *order)
+{
+    const struct directory_node *node = NULL;
+    RETURN_IF_ERROR(nodes_load(session));
+    RETURN_IF_ERROR(nodes_find(session, text, &node));
+    RETURN_IF_ERROR(check_node(session, node));
+    RETURN_IF_ERROR(check_alive(session, node));
+    if (!session->view.signed_.definition.node[0]) {
+        storage->target = node->id;
+        order->targets = &storage->target;
+        order->target_count = 1;
+    }
+    return COMMAND_DONE;
+}
+
+int order_options_read(const struct command_line *line, struct session *session,
+                       struct order_options *storage, struct order *order)
+{
+    const char *node = command_line_find(line, "on");
+    RETURN_IF_ERROR(read_changes(line, session, storage, order));
+    return node ? read_target(node, session, storage, order) : COMMAND_DONE;
+}

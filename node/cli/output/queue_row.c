@@ -1,0 +1,145 @@
+#include "node/cli/output/queue_row.h"
+
+#include <string.h>
+
+#include "proto/base/name.h"
+
+const char *turn_state(const struct control_queue_entry *turn)
+{
+    return turn->state == CONTROL_RUNNING ? "running" : turn->state == CONTROL_FROZEN ? "frozen" : "waiting";
+}
+
+enum terminal_colour turn_colour(const struct control_queue_entry *turn)
+{
+    return turn->state == CONTROL_RUNNING  ? TERMINAL_GREEN
+           : turn->state == CONTROL_FROZEN ? TERMINAL_BLUE
+                                           : TERMINAL_YELLOW;
+}
+
+// Formats a predicted time. A prediction that has already passed is shown as "any moment", because the event
+// has not happened yet.
+static struct print_text describe_ahead(const struct control_queue_entry *turn, int64_t at_ms, int64_t now_ms)
+{
+    if (at_ms < now_ms + 1000)
+        return print_format("any moment");
+    return print_format("in %s%s", turn->is_guess ? "about " : "",
+                        print_duration((at_ms - now_ms + 500) / 1000 * 1000).text);
+}
+
+static struct print_text describe_future(const struct control_queue_entry *turn, int64_t now_ms)
+{
+    bool is_waiting = turn->state == CONTROL_WAITING;
+    struct print_text start = describe_ahead(turn, turn->start_ms, now_ms);
+    struct print_text end = describe_ahead(turn, turn->end_ms, now_ms);
+    if (is_waiting && !turn->start_ms)
+        return print_format("; its start is too far ahead to predict");
+    if (is_waiting)
+        return print_format("; to start %s%s%s", start.text, turn->end_ms ? ", end " : "",
+                            turn->end_ms ? end.text : "");
+    return turn->end_ms ? print_format("; to end %s", end.text) : (struct print_text){""};
+}
+
+static struct turn_sentence describe_group(const struct control_queue_entry *turn)
+{
+    struct turn_sentence sentence;
+    struct print_text why = {""};
+    if (turn->group_awaited[0])
+        why = print_format(" (until %s has answered)", turn->group_awaited);
+    else if (turn->behind[0])
+        why = print_format(" (%u of %u held, %sby %s)", turn->group_held, turn->group_limit,
+                           turn->group_held > 1 ? "one " : "", name_short_job(turn->behind));
+    snprintf(sentence.text, sizeof sentence.text, "waiting for %s for group %s%s",
+             print_duration((int64_t)turn->waited_ms).text, turn->group, why.text);
+    return sentence;
+}
+
+struct turn_sentence turn_sentence(const struct control_queue_entry *turn, int64_t now_ms)
+{
+    if (turn->group[0])
+        return describe_group(turn);
+    struct turn_sentence sentence;
+    bool is_frozen = turn->state == CONTROL_FROZEN, is_running = turn->state == CONTROL_RUNNING;
+    bool is_behind = turn->behind[0] && !is_running;
+    uint64_t span_ms = is_running ? turn->ran_ms : is_frozen ? turn->frozen_ms : turn->waited_ms;
+    snprintf(sentence.text, sizeof sentence.text, "%s for %s%s%s%s%s%s", turn_state(turn),
+             print_duration((int64_t)span_ms).text, is_behind ? " behind " : "",
+             is_behind ? name_short_job(turn->behind) : "",
+             is_behind ? print_format(", priority %u", turn->behind_priority).text : "",
+             is_frozen ? print_format(", having run %s", print_duration((int64_t)turn->ran_ms).text).text
+                       : "",
+             describe_future(turn, now_ms).text);
+    return sentence;
+}
+
+struct print_text turn_span(uint64_t span_ms)
+{
+    return span_ms ? print_duration((int64_t)span_ms) : print_format("-");
+}
+
+struct print_text turn_length(const struct control_queue_entry *turn)
+{
+    struct print_text length = print_duration((int64_t)turn->length_ms);
+    if (turn->length_from == CONTROL_LENGTH_STATED)
+        return print_format("%s stated", length.text);
+    if (turn->length_from == CONTROL_LENGTH_LEARNT)
+        return print_format("%s +-%s learnt", length.text, print_duration((int64_t)turn->spread_ms).text);
+    return print_format("unknown");
+}
+
+static struct print_text describe_predicted(const struct control_queue_entry *turn, int64_t at_ms,
+                                            int64_t now_ms)
+{
+    if (!at_ms)
+        return print_format("-");
+    return print_format("%s%s", turn->is_guess ? "~" : "",
+                        print_relative(MAX_OF(at_ms, now_ms), now_ms).text);
+}
+
+struct print_text turn_start(const struct control_queue_entry *turn, int64_t now_ms)
+{
+    if (turn->state != CONTROL_WAITING && turn->start_ms)
+        return print_relative(MIN_OF(turn->start_ms, now_ms), now_ms);
+    return describe_predicted(turn, turn->start_ms, now_ms);
+}
+
+struct print_text turn_end(const struct control_queue_entry *turn, int64_t now_ms)
+{
+    return describe_predicted(turn, turn->end_ms, now_ms);
+}
+
+struct print_text turn_behind(const struct control_queue_entry *turn)
+{
+    if (turn->group[0])
+        return print_format("group %s", turn->group);
+    if (!turn->behind[0] || turn->state == CONTROL_RUNNING)
+        return (struct print_text){""};
+    return print_format("%s (%u)", name_short_job(turn->behind), turn->behind_priority);
+}
+
+static void print_share(const struct resources_item *total, uint64_t amount, struct buffer *out)
+{
+    char used[RESOURCES_TEXT_ROOM], all[RESOURCES_TEXT_ROOM];
+    struct resources_item part = *total;
+    part.amount = amount;
+    resources_print(&part, true, used);
+    resources_print(total, true, all);
+    buffer_add_format(out, "%s %s/%s", total->name, used, all);
+}
+
+void turn_print_used(const struct control_queue *queue, struct buffer *out)
+{
+    const struct resources_item slots = {RESOURCES_SLOTS,
+                                         resources_capacity(&queue->capacity, RESOURCES_SLOTS)};
+    print_share(&slots, resources_amount(&queue->used, RESOURCES_SLOTS), out);
+    for (int is_idle = 0; is_idle <= 1; is_idle++) {
+        for (size_t i = 0; i < queue->capacity.count; i++) {
+            const struct resources_item *item = &queue->capacity.items[i];
+            uint64_t amount = resources_amount(&queue->used, item->name);
+            if (strcmp(item->name, RESOURCES_SLOTS) == 0 || (amount == 0) != is_idle)
+                continue;
+            buffer_add_text(out, ", ");
+            print_share(item, amount, out);
+        }
+    }
+    buffer_add_u8(out, 0);
+}

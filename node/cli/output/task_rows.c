@@ -1,0 +1,71 @@
+#include "node/cli/output/task_rows.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "node/cli/output/grid.h"
+#include "node/cli/output/print.h"
+#include "node/io/json/reply_json.h"
+#include "proto/reason/reason.h"
+
+enum { SHOWN_ID_SIZE = 4 };
+
+void part_rows_add(struct part_rows *parts, const struct control_run *row)
+{
+    struct control_run *copy = APPEND(parts->rows, parts->count, parts->capacity);
+    parts->texts.ceiling = SIZE_MAX;
+    *copy = *row;
+    const char **texts[] = {&copy->job,    &copy->owner,        &copy->node,
+                            &copy->reason, &copy->trigger_text, &copy->part_text};
+    for (size_t i = 0; i < COUNT_OF(texts); i++)
+        *texts[i] = arena_text(&parts->texts, bytes_of_text(*texts[i]));
+}
+
+static int compare_nodes(const void *a, const void *b)
+{
+    return strcmp(((const struct control_run *)a)->node, ((const struct control_run *)b)->node);
+}
+
+void part_rows_sort(struct part_rows *parts)
+{
+    if (parts->count)
+        qsort(parts->rows, parts->count, sizeof *parts->rows, compare_nodes);
+}
+
+void part_rows_deinit(struct part_rows *parts)
+{
+    free(parts->rows);
+    arena_deinit(&parts->texts);
+    *parts = (struct part_rows){0};
+}
+
+static void add_row(struct grid *grid, const struct control_run *row)
+{
+    bool has_duration = row->started_ms && row->ended_ms;
+    grid_add(grid, row->part_text);
+    grid_add_colour(grid, ledger_status_text(row->status), terminal_colour_of(row->status));
+    grid_add(grid, row->node[0] ? row->node : "-");
+    grid_add(grid, row->has_run ? print_format("%u", (unsigned)row->attempt).text : "-");
+    grid_add(grid, has_duration ? print_duration(MAX_OF(row->ended_ms - row->started_ms, 0)).text : "-");
+    grid_add(grid, row->has_run ? print_hex(&row->run, SHOWN_ID_SIZE).text : "-");
+    grid_add(grid, reason_text(row->reason).text);
+}
+
+void part_rows_print(const struct part_rows *parts)
+{
+    static const char *const HEADINGS[] = {"PART", "OUTCOME", "NODE", "ATTEMPT", "TOOK", "RUN", "REASON"};
+    CLEANUP(grid_deinit) struct grid grid = {0};
+    grid_init(&grid, HEADINGS, COUNT_OF(HEADINGS));
+    for (size_t i = 0; i < parts->count; i++)
+        add_row(&grid, &parts->rows[i]);
+    if (parts->count)
+        grid_print(&grid, stdout);
+}
+
+json_t *part_rows_document(const struct part_rows *parts)
+{
+    json_t *list = json_array();
+    for (size_t i = 0; i < parts->count; i++)
+        json_array_append_new(list, reply_json_run(&parts->rows[i]));
+    return list;
+}

@@ -1,0 +1,56 @@
+// join_client.h - client side of the join protocol: a state machine without I/O that talks to the inviting node.
+//
+//   handshake -- message 2, from the key in the token --> request sent -- ADMITTED or REFUSED --> done
+//
+// The received records are not trusted until join_verify.h has verified them. The request is signed with both
+// the token's key and the new node's key, and both signatures cover the handshake hash of this connection
+// (proto/peer/join.h).
+#ifndef NODE_CLI_SETUP_JOIN_CLIENT_H
+#define NODE_CLI_SETUP_JOIN_CLIENT_H
+
+#include "node/runner/disk/agent_keys.h"
+#include "proto/peer/join.h"
+#include "proto/transport/stream.h"
+#include "proto/peer/invite_token.h"
+
+enum {
+    JOINER_ADMITTED = 1,
+    JOINER_REFUSED,   // `refusal` holds the inviting node's reason
+    JOINER_IMPOSTOR,  // the peer's key is not the one in the token
+    JOINER_BROKEN,    // the encrypted stream failed; see `stream_outcome`
+    JOINER_MALFORMED, // malformed reply, or more than JOINER_BYTES_MAX of records
+};
+
+enum { JOINER_BYTES_MAX = 48 * 1024 * 1024 }; // fits a full authority log and some node records
+
+struct joiner_options {
+    const struct token *token;     // borrowed
+    const struct agent_keys *keys; // borrowed
+    const char *name;              // borrowed; a valid node name
+    bool is_chosen;                // true if the user chose the name explicitly
+    struct dh_secret one_time;     // random ephemeral key for this connection
+};
+
+struct joiner {
+    struct joiner_options options;
+    struct stream stream;
+    int outcome;                // a JOINER_ outcome, or 0 while the join is in progress
+    int stream_outcome;         // the stream's error, if `outcome` is JOINER_BROKEN
+    struct buffer records;      // owned; the received records as a parcel (proto/record/record_batch.h)
+    struct record_id admission; // id of our admission record (unverified), after JOINER_ADMITTED
+    char refusal[LIMIT_TEXT_SIZE_MAX + 1];
+};
+
+void joiner_init(struct joiner *joiner, const struct joiner_options *options);
+void joiner_deinit(struct joiner *joiner); // safe on a zeroed struct
+
+// Processes bytes received from the inviting node. Returns 0 while the join is in progress, and the final
+// outcome from then on.
+int joiner_receive(struct joiner *joiner, struct bytes bytes);
+// Returns the buffer of bytes to send. The caller removes what it has sent from the front.
+struct buffer *joiner_output(struct joiner *joiner);
+
+// Sends our keys record after JOINER_ADMITTED, so that the fleet knows this node before its agent starts.
+void joiner_send_keys(struct joiner *joiner, struct bytes envelope);
+
+#endif

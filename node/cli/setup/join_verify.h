@@ -1,0 +1,50 @@
+// join_verify.h - verifies the records that a joining node receives, trusting only its invite token.
+//
+// The token names the fleet, one entry of its authority log and the inviting node's datagram key. Everything
+// else must follow from signatures: the genesis record matches the fleet id, the log is signed by the root
+// key and contains that entry, the invite is signed by an operator with the right to invite, and the
+// admission is signed by the inviting node and names our key. Records about other nodes that cannot be
+// validated are dropped. Nothing is written to disk until all checks pass.
+#ifndef NODE_CLI_SETUP_JOIN_VERIFY_H
+#define NODE_CLI_SETUP_JOIN_VERIFY_H
+
+#include "crdt/directory.h"
+#include "proto/peer/invite_token.h"
+
+enum {
+    NEWCOMER_MALFORMED = 1,  // the records are unreadable or too many
+    NEWCOMER_OTHER_FLEET,    // the genesis record is missing or belongs to another fleet
+    NEWCOMER_BAD_LOG,        // an authority log entry is not signed by the root key
+    NEWCOMER_OLD_LOG,        // the log does not contain the entry that the token names
+    NEWCOMER_FORGED,         // a node or member record has an invalid signature
+    NEWCOMER_OTHER_INVITER,  // the admission is not signed by the node that the token names
+    NEWCOMER_NOT_OUR_INVITE, // the admission refers to the invite of another token
+    NEWCOMER_NOT_ADMITTED,   // our admission record is invalid or names another key
+};
+
+enum {
+    NEWCOMER_RECORD_COUNT_MAX = LIMIT_AUTHORITY_COUNT_MAX + 4096,
+};
+
+struct newcomer_claim {
+    const struct token *token;
+    struct public_key node_key;
+    struct record_id admission; // id of our admission record, according to the inviting node
+    struct bytes records;       // a parcel (proto/record/record_batch.h); borrowed until newcomer_deinit()
+};
+
+struct newcomer {
+    struct authority_log log;
+    struct directory directory;
+    const struct directory_node *self; // this node's entry in `directory`
+    struct bytes *members;             // owned array of views of the known nodes' alive records (kind 30)
+    size_t member_count;
+};
+
+// Verifies the received records. Returns 0 or a NEWCOMER_ error. Call newcomer_deinit() in both cases.
+int newcomer_init(struct newcomer *newcomer, const struct newcomer_claim *claim) WARN_UNUSED;
+void newcomer_deinit(struct newcomer *newcomer); // safe on a zeroed struct
+
+const char *newcomer_outcome_text(int outcome);
+
+#endif

@@ -1,0 +1,211 @@
+#include "node/cli/setup/node_setup.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <sodium.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "node/cli/output/print.h"
+#include "node/os/file.h"
+#include "node/os/file_update.h"
+#include "node/os/reserve_file.h"
+#include "node/io/store/store.h"
+
+static const char SEEDS[] = "seeds";
+
+struct record_id birth_sign_keys(const struct agent_keys *keys, const struct record_id *admission,
+                                 struct buffer *out)
+{
+    struct node_keys record = {
+        .datagram_key = agent_keys_datagram_key(keys), .serial = 1, .admission = admission->hash};
+    struct envelope_signer signer = agent_keys_signer(keys);
+    CLEANUP(buffer_deinit) struct buffer body = {0};
+    snprintf(record.version, sizeof record.version, "%s", KATYDID_VERSION);
+    node_keys_encode(&record, &body);
+    struct record_id id = envelope_sign(&signer, ENVELOPE_KEYS, buffer_view(&body), out);
+    sodium_memzero(&signer, sizeof signer);
+    return id;
+}
+
+static struct envelope parse(struct bytes verified)
+{
+    struct envelope envelope;
+    int outcome = envelope_parse(verified, &envelope);
+    assert(outcome == 0);
+    return envelope;
+}
+
+struct effect_write *birth_add_record(struct birth_records *records, const struct hash *id,
+                                      struct bytes envelope)
+{
+    const struct envelope parsed = parse(envelope);
+    *APPEND(records->writes, records->count, records->capacity) =
+        (struct effect_write){.kind = EFFECT_WRITE_RECORD,
+                              .record = *id,
+                              .record_kind = parsed.kind,
+                              .signer = parsed.signer,
+                              .envelope = envelope};
+    return &records->writes[records->count - 1];
+}
+
+// The key must match the one under which the core stores known members.
+void birth_add_member(struct birth_records *records, struct bytes envelope)
+{
+    const struct node_id signer = parse(envelope).signer;
+    char key[sizeof "member/" + 2 * sizeof signer] = "member/";
+    hex_encode(signer.b, sizeof signer, key + strlen(key));
+    arena_allow(&records->arena, sizeof key);
+    *APPEND(records->writes, records->count, records->capacity) = (struct effect_write){
+        .kind = EFFECT_WRITE_META, .key = arena_text(&records->arena, bytes_of_text(key)), .value = envelope};
+}
+
+void birth_records_deinit(struct birth_records *records)
+{
+    free(records->writes);
+    arena_deinit(&records->arena);
+}
+
+// Creates the store in runner/, where no other user can plant a file or symlink for SQLite to open.
+static int make_store(const struct agent_dir *dir, const struct birth_records *records)
+{
+    char path[PATH_MAX];
+    struct store *store = NULL;
+    if (snprintf(path, sizeof path, "%s/runner/" STORE_FILE, dir->path) >= (int)sizeof path)
+        return -ENAMETOOLONG;
+    unlinkat(dir->runner, STORE_FILE, 0); // left over from an earlier attempt
+    int outcome = store_open(path, &(struct store_options){0}, &store);
+    if (!outcome)
+        outcome = store_write_now(store, records->writes, records->count);
+    store_close(store);
+    // A leftover WAL means that the disk is full
+    bool is_log_left = unlinkat(dir->runner, STORE_FILE "-wal", 0) == 0;
+    return outcome == STORE_FULL || is_log_left ? -ENOSPC : outcome ? -EIO : 0;
+}
+
+static int move_to_net(const struct agent_dir *dir, const char *name)
+{
+    bool is_done = fchmodat(dir->runner, name, 0600, 0) == 0 &&
+                   fchownat(dir->runner, name, dir->network_user, dir->network_group, 0) == 0 &&
+                   renameat(dir->runner, name, dir->net, name) == 0 && fsync(dir->net) == 0;
+    return is_done ? 0 : -errno;
+}
+
+// Creates the ballast files that reserve disk space. If the disk is too full, the agent retries later.
+static void make_ballasts(const struct agent_dir *dir)
+{
+    if (ballast_make(dir->runner) && move_to_net(dir, BALLAST_FILE) == 0)
+        (void)ballast_make(dir->runner);
+}
+
+static int rename_if_exists(int directory, const char *from, const char *to)
+{
+    return renameat(directory, from, directory, to) == 0 || errno == ENOENT ? 0 : -errno;
+}
+
+// Renames an existing store to former-N.db. It belongs to a node whose runner/ was removed, and the user may
+// still want its history.
+static int rename_old_store(int directory)
+{
+    char file[32], log[sizeof file + 4];
+    unsigned number = 0;
+    do {
+        snprintf(file, sizeof file, "former-%u.db", ++number);
+        snprintf(log, sizeof log, "%s-wal", file);
+    } while (file_exists(directory, file) || file_exists(directory, log));
+    int error = rename_if_exists(directory, STORE_FILE, file);
+    return error ? error : rename_if_exists(directory, STORE_FILE "-wal", log);
+}
+
+static int save_store(const struct agent_dir *dir, const struct birth_records *records)
+{
+    int error = make_store(dir, records);
+    if (!error)
+        error = rename_old_store(dir->net);
+    return error ? error : move_to_net(dir, STORE_FILE);
+}
+
+// The network process owns the directory, so an existing entry of that name is replaced and never opened.
+static int save_file(const struct agent_dir *dir, const char *name, struct bytes content)
+{
+    struct file_update update = {.directory = dir->net, .path = name, .is_sole_writer = true};
+    return file_update_write(&update, content, 0600, dir->network_user, dir->network_group);
+}
+
+int birth_save(const struct agent_dir *dir, const struct birth *birth)
+{
+    int error = agent_keys_save(dir->net, dir->network_user, dir->network_group, birth->keys);
+    if (!error && birth->seeds.size)
+        error = save_file(dir, SEEDS, birth->seeds);
+    if (!error)
+        error = save_store(dir, birth->records);
+    if (!error && (error = evidence_create(dir->runner, &birth->runner)))
+        unlinkat(dir->net, STORE_FILE, 0);
+    if (error) {
+        unlinkat(dir->net, SEEDS, 0);
+        return print_failure("%s: %s", dir->path, strerror(-error));
+    }
+    make_ballasts(dir);
+    return COMMAND_DONE;
+}
+
+// Returns the records that prove to the runner that this node belongs to the fleet. The caller frees the
+// array.
+static struct bytes *collect_proof(const struct directory *directory, const struct node_id *self,
+                                   size_t *ret_count)
+{
+    CLEANUP(record_queue_deinit) struct record_queue queue = {0};
+    struct record_id id;
+    struct bytes *views = NULL;
+    size_t capacity = 0;
+    directory_prove(directory, self, &queue);
+    while (record_queue_pop(&queue, &id))
+        *APPEND(views, *ret_count, capacity) = directory_record_bytes(directory_find_record(directory, &id));
+    return views;
+}
+
+static void add_known(struct birth_records *records, const struct birth_known *known)
+{
+    const struct authority_log *log = known->log;
+    const struct reconcile_view nodes = directory_live(known->directory);
+    birth_add_record(records, &log->fleet.hash, buffer_view(&log->genesis_envelope));
+    for (size_t i = 0; i < log->entry_count; i++)
+        birth_add_record(records, &log->entries[i]->id.hash, buffer_view(&log->entries[i]->envelope));
+    for (size_t i = 0; i < nodes.count; i++) {
+        const struct record_id id = {nodes.items[i].id};
+        birth_add_record(records, &id.hash,
+                         directory_record_bytes(directory_find_record(known->directory, &id)));
+    }
+}
+
+int birth_save_member(const struct agent_dir *dir, const struct birth_known *known,
+                      const struct agent_keys *keys, struct birth_records *records, struct bytes seeds)
+{
+    const struct authority_log *log = known->log;
+    const struct public_key key = agent_keys_node_key(keys);
+    const struct node_id self = node_id_of(&key);
+    size_t node_count = 0;
+    add_known(records, known);
+    struct bytes *node = collect_proof(known->directory, &self, &node_count);
+    struct bytes *authority = base_alloc(log->entry_count + 1, sizeof *authority);
+    for (size_t i = 0; i < log->entry_count; i++)
+        authority[i] = buffer_view(&log->entries[i]->envelope);
+    struct birth birth = {.keys = keys,
+                          .records = records,
+                          .seeds = seeds,
+                          .runner = {.pin = {.fleet = log->fleet, .node_key = key},
+                                     .genesis = buffer_view(&log->genesis_envelope),
+                                     .authority = authority,
+                                     .authority_count = log->entry_count,
+                                     .node = node,
+                                     .node_count = node_count}};
+    snprintf(birth.runner.pin.node_name, NAME_ROOM, "%s", directory_find(known->directory, &self)->name);
+    int status = birth_save(dir, &birth);
+    free(authority);
+    free(node);
+    return status;
+}

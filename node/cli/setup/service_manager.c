@@ -1,0 +1,248 @@
+#include "node/cli/setup/service_manager.h"
+
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "node/cli/client/location.h"
+#include "node/cli/output/print.h"
+#include "node/os/file.h"
+#include "proto/base/text.h"
+
+enum { FILE_SIZE_MAX = 64 * 1024 };
+
+#define HEAD         MANAGER_MARK ". Options of the agent: KATYDID_OPTIONS in " MANAGER_OPTIONS_FILE ".\n"
+#define READ_OPTIONS "[ -r " MANAGER_OPTIONS_FILE " ] && . " MANAGER_OPTIONS_FILE
+#define RELOAD       "@PROGRAM@ restart --dir @DIR@ -- $KATYDID_OPTIONS"
+
+// A systemd restart cannot keep jobs running. systemd waits for the main process, which is the jobs' parent,
+// to exit, and version 252 accepts no new MAINPID during that time. It also cannot start a process in a
+// cgroup that delegates controllers to its children.
+static const char SYSTEMD[] =
+    HEAD "[Unit]\n"
+         "Description=katydid, one schedule on many machines\n"
+         "Documentation=man:katydid(1)\n"
+         "After=network.target remote-fs.target nss-user-lookup.target time-set.target\n"
+         "RequiresMountsFor=@DIR@\n"
+         "# Start only after katydid init or join, and not after katydid leave.\n"
+         "ConditionPathExists=@DIR@/runner/pin\n"
+         "ConditionPathExists=!@DIR@/runner/left\n"
+         "StartLimitIntervalSec=0\n"
+         "\n"
+         "[Service]\n"
+         "Type=notify\n"
+         "EnvironmentFile=-" MANAGER_OPTIONS_FILE "\n"
+         "ExecStart=@PROGRAM@ agent --dir @DIR@ $KATYDID_OPTIONS\n"
+         "# A reload switches to the current binary and options without stopping running jobs.\n"
+         "# If you add options to ExecStart, add them here as well.\n"
+         "ExecReload=" RELOAD "\n"
+         "# A restart waits up to five minutes for running jobs. A stop terminates them.\n"
+         "RestartKillSignal=SIGUSR1\n"
+         "Restart=on-failure\n"
+         "RestartSec=3\n"
+         "RestartPreventExitStatus=2 3\n"
+         "# The agent limits, freezes and ends its jobs itself.\n"
+         "Delegate=yes\n"
+         "KillMode=process\n"
+         "OOMPolicy=continue\n"
+         "TasksMax=infinity\n"
+         "# Jobs would inherit Protect*, Private* and Restrict* settings and fail where they worked\n"
+         "# under cron. Instead, the network process sandboxes itself with a dedicated user,\n"
+         "# no capabilities, Landlock and a system call filter.\n"
+         "\n"
+         "[Install]\n"
+         "WantedBy=multi-user.target\n";
+
+static const char OPENRC[] =
+    "#!/sbin/openrc-run\n" HEAD "\n"
+    "description=\"katydid, one schedule on many machines\"\n"
+    "supervisor=supervise-daemon\n"
+    "# The supervisor caches this command, so the options are read at each start.\n"
+    "command=/bin/sh\n"
+    "command_args=\"-c '" READ_OPTIONS "; exec @PROGRAM@ agent --dir @DIR@ \\$KATYDID_OPTIONS'\"\n"
+    "error_log=/var/log/katydid.log\n"
+    "respawn_delay=3\n"
+    "respawn_max=0\n"
+    "retry=TERM/20/KILL/5\n"
+    "required_files=@DIR@/runner/pin\n"
+    "extra_started_commands=reload\n"
+    "description_reload=\"Switch to the current binary and options without stopping jobs\"\n"
+    "\n"
+    "depend() {\n"
+    "\tafter localmount netmount net networking hwclock swclock\n"
+    "}\n"
+    "\n"
+    "start_pre() {\n"
+    "\t[ ! -e @DIR@/runner/left ] || { eerror \"this node has left its fleet\"; return 1; }\n"
+    "}\n"
+    "\n"
+    "# A restart waits up to five minutes for running jobs. A stop terminates them.\n"
+    "stop_pre() {\n"
+    "\t[ \"$RC_CMD\" = restart ] && supervise-daemon \"$RC_SVCNAME\" --signal USR1 &&\n"
+    "\t\ttimeout 330 flock @DIR@/lock true\n"
+    "\treturn 0\n"
+    "}\n"
+    "\n"
+    "reload() {\n"
+    "\t" READ_OPTIONS "\n"
+    "\t" RELOAD "\n"
+    "}\n";
+
+static const char PROCD[] =
+    "#!/bin/sh /etc/rc.common\n" HEAD "USE_PROCD=1\n"
+    "START=95\n"
+    "STOP=10\n"
+    "\n"
+    "start_service() {\n"
+    "\t[ -e @DIR@/runner/pin ] && [ ! -e @DIR@/runner/left ] || return 0\n"
+    "\t" READ_OPTIONS "\n"
+    "\tprocd_open_instance\n"
+    "\tprocd_set_param command @PROGRAM@ agent --dir @DIR@ $KATYDID_OPTIONS\n"
+    "\tprocd_set_param respawn 3600 3 0\n"
+    "\tprocd_set_param term_timeout 20\n"
+    "\tprocd_set_param stderr 1\n"
+    "\t# HUP has no effect. Without it, procd would stop an agent whose options have changed.\n"
+    "\tprocd_set_param reload_signal HUP\n"
+    "\tprocd_close_instance\n"
+    "}\n"
+    "\n"
+    "# Switches to the current binary and options without stopping jobs; start updates procd.\n"
+    "reload_service() {\n"
+    "\t" READ_OPTIONS "\n"
+    "\t" RELOAD " && start\n"
+    "}\n"
+    "\n"
+    "restart() {\n"
+    "\tif running; then reload_service; else start; fi\n"
+    "}\n"
+    "\n"
+    "# procd does not wait, and a shutdown would kill the agent while it ends its jobs.\n"
+    "service_stopped() {\n"
+    "\tlocal second\n"
+    "\tfor second in $(seq 25); do\n"
+    "\t\t[ -e @DIR@/lock ] && ! flock -n @DIR@/lock true || return 0\n"
+    "\t\tsleep 1\n"
+    "\tdone\n"
+    "}\n";
+
+static const struct manager MANAGERS[] = {
+    {
+        .name = "systemd",
+        .marker = "/run/systemd/system",
+        .file = "/etc/systemd/system/katydid.service",
+        .mode = 0644,
+        .text = SYSTEMD,
+        .program = "/usr/local/bin/katydid",
+        .enable = "systemctl enable katydid.service",
+        .start = "systemctl start katydid.service",
+        .is_active = "systemctl is-active katydid.service",
+        .disable = "systemctl disable katydid.service",
+        .stop = "systemctl stop katydid.service",
+        .reload = "[ ! -d /run/systemd/system ] || systemctl daemon-reload",
+        .boot_link = "/etc/systemd/system/multi-user.target.wants/katydid.service",
+        .log = "journalctl -u katydid",
+    },
+    {
+        .name = "openrc",
+        .marker = "/run/openrc/softlevel",
+        .file = "/etc/init.d/katydid",
+        .mode = 0755,
+        .text = OPENRC,
+        .program = "/usr/local/bin/katydid",
+        .enable = "rc-update add katydid default",
+        .start = "rc-service katydid start",
+        .is_active = "rc-service katydid status",
+        .disable = "[ ! -L /etc/runlevels/default/katydid ] || rc-update del katydid default",
+        .stop = "rc-service katydid stop",
+        .reload = "true",
+        .boot_link = "/etc/runlevels/default/katydid",
+        .log = "tail /var/log/katydid.log",
+    },
+    {
+        .name = "procd",
+        .marker = "/lib/functions/procd.sh",
+        .file = "/etc/init.d/katydid",
+        .mode = 0755,
+        .text = PROCD,
+        .program = "/usr/bin/katydid",
+        .enable = "/etc/init.d/katydid enable",
+        .start = "/etc/init.d/katydid start",
+        .is_active = "/etc/init.d/katydid running",
+        .disable = "/etc/init.d/katydid disable",
+        .stop = "/etc/init.d/katydid stop; true",
+        .reload = "true",
+        .boot_link = "/etc/rc.d/S95katydid",
+        .log = "logread -e katydid",
+        // sysupgrade could preserve the node's files, but it would drop directory permissions, hold the files
+        // in memory and copy them while they are in use.
+        .warning = "sysupgrade erases this node, the program and ~/.config/katydid: keep a copy of the keys "
+                   "elsewhere, and rejoin with `katydid invite --replace`",
+    },
+};
+
+const struct manager *manager_find(const char *name)
+{
+    for (size_t i = 0; i < COUNT_OF(MANAGERS); i++)
+        if (strcmp(MANAGERS[i].name, name) == 0)
+            return &MANAGERS[i];
+    return NULL;
+}
+
+const struct manager *manager_find_running(void)
+{
+    for (size_t i = 0; i < COUNT_OF(MANAGERS); i++)
+        if (access(MANAGERS[i].marker, F_OK) == 0)
+            return &MANAGERS[i];
+    return NULL;
+}
+
+bool manager_has_package(const struct manager *manager)
+{
+    return manager == manager_find("systemd") &&
+           (access("/usr/lib/systemd/system/katydid.service", F_OK) == 0 ||
+            access("/lib/systemd/system/katydid.service", F_OK) == 0);
+}
+
+static bool file_contains(const char *path, const char *needle)
+{
+    CLEANUP(buffer_deinit) struct buffer text = {0};
+    (void)file_load(path, FILE_SIZE_MAX, &text);
+    buffer_add_u8(&text, 0);
+    return strstr((const char *)text.data, needle) != NULL;
+}
+
+bool manager_has_foreign_file(const struct manager *manager)
+{
+    return access(manager->file, F_OK) == 0 && !file_contains(manager->file, MANAGER_MARK);
+}
+
+bool manager_serves(const struct manager *manager, const char *directory)
+{
+    if (access(manager->file, F_OK) != 0)
+        return manager_has_package(manager) && strcmp(directory, PLACE_SYSTEM_DIR) == 0;
+    AUTO_FREE char *needle = print_new("--dir %s ", directory);
+    return file_contains(manager->file, needle);
+}
+
+bool manager_is_plain_path(const char *path)
+{
+    static const char PLAIN[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789/._+-";
+    return path[0] == '/' && path[strspn(path, PLAIN)] == '\0';
+}
+
+static bool replace(const char **text, const char *word, const char *by, struct buffer *out)
+{
+    if (!text_starts_with(*text, word))
+        return false;
+    buffer_add_text(out, by);
+    *text += strlen(word);
+    return true;
+}
+
+void manager_write(const struct manager *manager, const char *program, const char *directory,
+                   struct buffer *out)
+{
+    for (const char *text = manager->text; *text;)
+        if (!replace(&text, "@PROGRAM@", program, out) && !replace(&text, "@DIR@", directory, out))
+            buffer_add_u8(out, (uint8_t)*text++);
+}

@@ -1,0 +1,217 @@
+#include "node/cli/validate/dependency_cycle.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "node/cli/client/job_view.h"
+#include "node/cli/output/print.h"
+#include "node/calendar/due.h"
+#include "node/core/triggers/sources/upstream_match.h"
+#include "proto/base/typo.h"
+
+enum { GUESS_COUNT_MAX = 256 }; // limits the cost of typo suggestions in large job tables
+
+static int compare(const struct tree_node *node, const void *name)
+{
+    return strcmp(((const struct cycle_job *)(const void *)node)->name, name);
+}
+
+static struct cycle_job *find(const struct cycle *cycle, const char *name)
+{
+    return tree_find(&cycle->jobs, name);
+}
+
+// Returns the job after `job` in name order (the first job if `job` is NULL), or NULL at the end.
+static struct cycle_job *next_job(const struct cycle *cycle, const struct cycle_job *job)
+{
+    return job ? tree_find_after(&cycle->jobs, job->name) : tree_find_first(&cycle->jobs);
+}
+
+static void job_free(struct cycle_job *job)
+{
+    buffer_deinit(&job->patterns);
+    free(job);
+}
+
+void cycle_deinit(struct cycle *cycle)
+{
+    while (cycle->jobs.count)
+        job_free(tree_pop_any(&cycle->jobs));
+    *cycle = (struct cycle){0};
+}
+
+static struct cycle_job *find_or_add(struct cycle *cycle, const char *name)
+{
+    struct cycle_job *job = find(cycle, name);
+    if (job)
+        return job;
+    job = base_alloc(1, sizeof *job);
+    snprintf(job->name, NAME_JOB_ROOM, "%s", name);
+    cycle->jobs.compare = compare;
+    tree_add(&cycle->jobs, &job->by_name, job->name);
+    return job;
+}
+
+void cycle_add(struct cycle *cycle, const struct definition *definition)
+{
+    char name[NAME_JOB_ROOM];
+    name_join_job(definition->namespace_name, definition->name, name);
+    struct cycle_job *job = find_or_add(cycle, name);
+    buffer_clear(&job->patterns);
+    job->is_hook = upstream_is_hook(definition);
+    for (size_t i = 0; i < definition->trigger_count; i++) {
+        const struct definition_trigger *trigger = &definition->triggers[i];
+        for (size_t k = 0; trigger->kind == DEFINITION_AFTER && k < trigger->job_count; k++)
+            buffer_add(&job->patterns, trigger->jobs[k], strlen(trigger->jobs[k]) + 1);
+    }
+}
+
+void cycle_remove(struct cycle *cycle, const char *job)
+{
+    struct cycle_job *removed = tree_remove(&cycle->jobs, job);
+    if (removed)
+        job_free(removed);
+}
+
+// Returns the upstream pattern after `last` (the first pattern if `last` is NULL), or NULL at the end.
+static const char *next_pattern(const struct cycle_job *job, const char *last)
+{
+    const char *first = (const char *)job->patterns.data;
+    const char *next = last ? last + strlen(last) + 1 : first;
+    return job->patterns.size && next < first + job->patterns.size ? next : NULL;
+}
+
+static bool is_name(const char *pattern)
+{
+    return !strpbrk(pattern, "*?");
+}
+
+// Formats the cycle as "a -> b -> a" by following the `back` pointers from `start`.
+static void format_cycle(const struct cycle_job *start, char text[CYCLE_TEXT_ROOM])
+{
+    const struct cycle_job *at = start;
+    size_t used = 0;
+    text[0] = 0;
+    do {
+        int size = snprintf(text + used, CYCLE_TEXT_ROOM - used, "%s -> ", name_short_job(at->name));
+        used += (size_t)size;
+        at = at->back;
+    } while (at != start && used < CYCLE_TEXT_ROOM - NAME_JOB_ROOM - 16);
+    snprintf(text + used, CYCLE_TEXT_ROOM - used, "%s%s", at == start ? "" : "... -> ",
+             name_short_job(start->name));
+}
+
+struct walk {
+    struct cycle *cycle;
+    struct cycle_job *start, *last; // `last` is the tail of the search queue
+};
+
+// Queues `upstream`, a dependency of `job`, unless it was visited already. Returns true if it is the start
+// job, which closes a cycle.
+static bool visit(struct walk *walk, struct cycle_job *job, struct cycle_job *upstream)
+{
+    if (!upstream || upstream->search == walk->cycle->searches)
+        return false;
+    upstream->search = walk->cycle->searches;
+    upstream->back = job;
+    walk->last->queued = upstream;
+    upstream->queued = NULL;
+    walk->last = upstream;
+    return upstream == walk->start;
+}
+
+// Visits every job that matches `pattern`. A plain name is looked up directly, because there may be 100,000
+// jobs.
+static bool visit_pattern(struct walk *walk, struct cycle_job *job, const char *pattern)
+{
+    if (is_name(pattern))
+        return visit(walk, job, find(walk->cycle, pattern));
+    for (struct cycle_job *other = NULL; (other = next_job(walk->cycle, other));)
+        if (other != job && upstream_matches(pattern, other->name, other->is_hook) && visit(walk, job, other))
+            return true;
+    return false;
+}
+
+// Uses breadth-first search along the dependencies, so the reported cycle is a shortest one.
+bool cycle_find(struct cycle *cycle, const char *job, char ret_text[CYCLE_TEXT_ROOM])
+{
+    struct cycle_job *start = find(cycle, job);
+    struct walk walk = {cycle, start, start};
+    cycle->searches++;
+    if (start)
+        start->queued = NULL;
+    for (struct cycle_job *at = start; at; at = at->queued)
+        for (const char *pattern = NULL; (pattern = next_pattern(at, pattern));)
+            if (visit_pattern(&walk, at, pattern)) {
+                format_cycle(start, ret_text);
+                return true;
+            }
+    return false;
+}
+
+bool cycle_find_any(struct cycle *cycle, const char **ret_job, char ret_text[CYCLE_TEXT_ROOM])
+{
+    for (const struct cycle_job *job = NULL; (job = next_job(cycle, job));)
+        if (cycle_find(cycle, job->name, ret_text)) {
+            *ret_job = job->name;
+            return true;
+        }
+    return false;
+}
+
+bool cycle_has_upstream(const struct definition *definition)
+{
+    return due_count_kind(definition, DEFINITION_AFTER) > 0;
+}
+
+static int add_view(void *context, const struct job_view *view)
+{
+    cycle_add(context, &view->signed_.definition);
+    return COMMAND_DONE;
+}
+
+int cycle_add_table(struct cycle *cycle, struct session *session)
+{
+    return job_view_each(&session->client, &session->trust, add_view, cycle);
+}
+
+int cycle_refuse(const char *job, const char *path)
+{
+    return print_failure("%s would depend on itself: %s; remove one of these dependencies",
+                         name_short_job(job), path);
+}
+
+static void notice_missing(const struct cycle *cycle, const struct cycle_job *job, const char *missing)
+{
+    struct typo typo = {.typed = name_short_job(missing)};
+    size_t count = 0;
+    for (const struct cycle_job *other = NULL; count++ < GUESS_COUNT_MAX && (other = next_job(cycle, other));)
+        if (other != job)
+            typo_offer(&typo, name_short_job(other->name));
+    print_notice("%s depends on %s, but there is no such job yet%s%s", name_short_job(job->name), typo.typed,
+                 typo.meant[0] ? "; " : "", typo_hint(&typo, "").text);
+}
+
+void cycle_notice_missing(const struct cycle *cycle, const char *job)
+{
+    const struct cycle_job *known = find(cycle, job);
+    for (const char *pattern = NULL; known && (pattern = next_pattern(known, pattern));)
+        if (is_name(pattern) && !find(cycle, pattern))
+            notice_missing(cycle, known, pattern);
+}
+
+int cycle_check(struct session *session, const struct definition *definition)
+{
+    CLEANUP(cycle_deinit) struct cycle cycle = {0};
+    char name[NAME_JOB_ROOM], path[CYCLE_TEXT_ROOM];
+    if (!cycle_has_upstream(definition))
+        return COMMAND_DONE;
+    name_join_job(definition->namespace_name, definition->name, name);
+    RETURN_IF_ERROR(cycle_add_table(&cycle, session));
+    cycle_add(&cycle, definition);
+    if (cycle_find(&cycle, name, path))
+        return cycle_refuse(name, path);
+    cycle_notice_missing(&cycle, name);
+    return COMMAND_DONE;
+}

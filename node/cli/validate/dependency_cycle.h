@@ -1,0 +1,53 @@
+// dependency_cycle.h - detects dependency cycles between jobs before a definition is signed.
+//
+// The graph holds the fleet's job table plus the definitions that the command is about to sign. A pattern
+// matches every job except the job itself, and `*` does not match hooks; the agents apply the same rule
+// (node/core/triggers/sources/upstream_match.h). Two users can still create a cycle by adding jobs at the same moment. The
+// limit on starts per hour then contains it.
+#ifndef NODE_CLI_VALIDATE_DEPENDENCY_CYCLE_H
+#define NODE_CLI_VALIDATE_DEPENDENCY_CYCLE_H
+
+#include "crdt/tree.h"
+#include "node/cli/client/session.h"
+
+enum { CYCLE_TEXT_ROOM = 1024 };
+
+struct cycle_job {
+    struct tree_node by_name; // must be first: tree nodes are cast to jobs
+    char name[NAME_JOB_ROOM];
+    struct buffer patterns; // owned; the job's upstream patterns as consecutive C strings
+    bool is_hook;
+    uint64_t search;          // number of the last search that visited this job
+    struct cycle_job *back;   // the job from which that search reached this one
+    struct cycle_job *queued; // next job in that search's queue
+};
+
+struct cycle {        // a zeroed struct is an empty graph
+    struct tree jobs; // owned
+    uint64_t searches;
+};
+
+void cycle_deinit(struct cycle *cycle);
+// Adds a job to the graph, replacing any job of the same name.
+void cycle_add(struct cycle *cycle, const struct definition *definition);
+void cycle_remove(struct cycle *cycle, const char *job);
+// Finds a dependency cycle through `job` and formats it as "a -> b -> a" (b depends on a, and a on b).
+// Returns false if there is none.
+bool cycle_find(struct cycle *cycle, const char *job, char ret_text[CYCLE_TEXT_ROOM]);
+
+// Finds the first job, in name order, that is part of a dependency cycle. Returns false if there is none.
+bool cycle_find_any(struct cycle *cycle, const char **ret_job, char ret_text[CYCLE_TEXT_ROOM]);
+
+// Returns true if the job depends on another job.
+bool cycle_has_upstream(const struct definition *definition);
+// Adds all jobs in the agent's job table to the graph. Returns a command_status and prints errors to stderr.
+int cycle_add_table(struct cycle *cycle, struct session *session) WARN_UNUSED;
+// Rejects the definition if it would form a dependency cycle with the agent's jobs. Returns a command_status.
+int cycle_check(struct session *session, const struct definition *definition) WARN_UNUSED;
+// Prints the dependency cycle error and returns COMMAND_FAILED.
+int cycle_refuse(const char *job, const char *path);
+// Warns about each upstream job of `job` that does not exist. Otherwise a typo in the name would go
+// unnoticed.
+void cycle_notice_missing(const struct cycle *cycle, const char *job);
+
+#endif

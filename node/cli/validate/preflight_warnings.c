@@ -1,0 +1,127 @@
+#include "node/cli/validate/preflight_warnings.h"
+
+#include <errno.h>
+#include <pwd.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "node/cli/output/print.h"
+#include "node/os/clock.h"
+#include "node/runner/exec/exec_check.h"
+#include "proto/reason/reason.h"
+
+struct check {
+    struct prospect *prospect;
+    const struct definition *definition;
+    const char *node; // name of this node, or NULL if the job cannot run here
+};
+
+void prospect_deinit(struct prospect *prospect)
+{
+    demand_nodes_deinit(&prospect->nodes);
+}
+
+PRINTF_LIKE(2, 3)
+static void print_warning(const struct check *check, const char *format, ...)
+{
+    char text[1024], job[NAME_JOB_ROOM];
+    FORMAT_TEXT(text, format);
+    name_join_job(check->definition->namespace_name, check->definition->name, job);
+    if (++check->prospect->notice_count <= PROSPECT_NOTICE_COUNT_MAX)
+        print_notice("%s: %s", name_short_job(job), text);
+    else if (check->prospect->notice_count == PROSPECT_NOTICE_COUNT_MAX + 1)
+        print_notice("too many warnings; the remaining jobs were not checked");
+}
+
+static void check_program(const struct check *check)
+{
+    const struct flaw_subject subject = flaw_subject_of(check->definition, check->node);
+    struct flaw flaw;
+    flaw_find(&subject, flaw_search_path(check->definition), &flaw);
+    if (flaw_is_fatal(&subject, &flaw))
+        print_warning(check, "%s", reason_text(flaw_explain(&subject, &flaw).packed).text);
+}
+
+// Warns only if the directory is known to be missing. A permission error proves nothing.
+static void check_directory(const struct check *check, const char *path)
+{
+    if (path && path[0] == '/' && access(path, F_OK) != 0 && (errno == ENOENT || errno == ENOTDIR))
+        print_warning(check, "there is no directory %s on %s", path, check->node);
+}
+
+static void check_user(const struct check *check)
+{
+    const char *user = check->definition->user;
+    char *known = check->prospect->known_user;
+    if (strcmp(user, known) == 0 || getpwnam(user))
+        memcpy(known, user, NAME_ROOM);
+    else
+        print_warning(check, "there is no user %s on %s", user, check->node);
+}
+
+// Returns true if the command looks like a quoted shell line, such as "rsync -a /a /b": a single argument
+// that contains a space and is not an existing path.
+static bool is_shell_line(const struct definition *definition)
+{
+    const char *first = definition->argument_count == 1 ? definition->argv[0] : "";
+    return strchr(first, ' ') && access(first, F_OK) != 0;
+}
+
+static void check_local(const struct check *check)
+{
+    const struct definition *definition = check->definition;
+    if (is_shell_line(definition))
+        print_warning(check,
+                      "there is no command \"%.200s\"; to run a shell command line, use --shell \"%.200s\"",
+                      definition->argv[0], definition->argv[0]);
+    else if (check->node)
+        check_program(check);
+    if (!check->node)
+        return;
+    check_user(check);
+    check_directory(check, definition->directory);
+}
+
+size_t prospect_check_local(struct prospect *prospect, struct session *session,
+                            const struct definition *definition)
+{
+    struct check check = {.prospect = prospect, .definition = definition};
+    const struct demand_nodes *nodes = &prospect->nodes;
+    size_t count = 0;
+    if (demand_nodes_load(&session->client, &prospect->nodes) != COMMAND_DONE)
+        return 0;
+    for (const struct control_member *member = nodes->members;
+         nodes->count && member < nodes->members + nodes->count; member++) {
+        if (!demand_may_run(&session->signer, definition, member))
+            continue;
+        count++;
+        check.node = member->self ? member->name : check.node;
+    }
+    if (prospect->notice_count <= PROSPECT_NOTICE_COUNT_MAX)
+        check_local(&check);
+    return count;
+}
+
+static bool selects_nodes(const struct definition *definition)
+{
+    return definition->node[0] || definition->prefer[0] || definition->where.count ||
+           definition->spread == DEFINITION_SPREAD_ALL || definition->parts.kind == PARTS_ROLLING;
+}
+
+void prospect_check_remote(struct prospect *prospect, struct session *session,
+                           const struct definition *definition)
+{
+    const struct check check = {.prospect = prospect, .definition = definition};
+    const uint64_t start_ms = clock_now_ms();
+    struct control_reply reply;
+    char job[NAME_JOB_ROOM];
+    if (!selects_nodes(definition) || is_shell_line(definition) || prospect->waited_ms >= PROSPECT_WAIT_MS ||
+        prospect->notice_count > PROSPECT_NOTICE_COUNT_MAX)
+        return;
+    name_join_job(definition->namespace_name, definition->name, job);
+    client_send(&session->client, &(struct control_request){.kind = CONTROL_LOOK, .job = job});
+    while (client_next(&session->client, CONTROL_REPLY_STORY, &reply))
+        print_warning(&check, "%s", reason_text(reply.is.story.what).text);
+    prospect->waited_ms += session->client.end.exit_status ? PROSPECT_WAIT_MS : clock_now_ms() - start_ms;
+}

@@ -1,0 +1,217 @@
+#include "node/cli/validate/resource_demand.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "node/cli/output/print.h"
+#include "proto/base/typo.h"
+
+static const void *copy(struct arena *arena, const void *items, size_t count, size_t size)
+{
+    return count ? memcpy(arena_alloc(arena, count, size), items, count * size) : NULL;
+}
+
+static void add_member(struct demand_nodes *nodes, const struct control_member *member)
+{
+    struct arena *arena = &nodes->arena;
+    const struct labels *labels = &member->labels;
+    const struct resources *capacity = &member->capacity;
+    *APPEND(nodes->members, nodes->count, nodes->capacity) = (struct control_member){
+        .name = arena_text(arena, bytes_of_text(member->name)),
+        .self = member->self,
+        .labels = {copy(arena, labels->items, labels->count, sizeof *labels->items), labels->count},
+        .capacity = {copy(arena, capacity->items, capacity->count, sizeof *capacity->items),
+                     capacity->count}};
+}
+
+int demand_nodes_load(struct client *client, struct demand_nodes *nodes)
+{
+    struct control_reply reply;
+    if (nodes->is_loaded)
+        return COMMAND_DONE;
+    nodes->is_loaded = true;
+    nodes->arena.ceiling = SIZE_MAX;
+    client_send(client, &(struct control_request){.kind = CONTROL_MEMBERS});
+    while (client_next(client, CONTROL_REPLY_MEMBER, &reply))
+        if (reply.is.member.state != CONTROL_LEFT)
+            add_member(nodes, &reply.is.member);
+    return client_end(client);
+}
+
+bool demand_may_run(const struct signer *signer, const struct definition *definition,
+                    const struct control_member *member)
+{
+    const struct scope *scope = &signer->operator_->grants[signer->operator_->grant_count - 1].scope;
+    return labels_cover(&member->labels, &scope->labels) &&
+           labels_cover(&member->labels, &definition->where) &&
+           definition_allows_name(definition, member->name);
+}
+
+// Returns how far the node falls short of the demand: the sum of the missing fraction of each resource.
+// Fractions make bytes and cores comparable.
+static double distance_of(const struct control_member *member, const struct resources *demand)
+{
+    double distance = 0;
+    for (size_t i = 0; i < demand->count; i++) {
+        const struct resources_item *item = &demand->items[i];
+        uint64_t amount = resources_capacity(&member->capacity, item->name);
+        if (amount < item->amount)
+            distance += (double)(item->amount - amount) / (double)item->amount;
+    }
+    return distance;
+}
+
+static struct print_text describe(const struct resources_item *item, bool is_short)
+{
+    char amount[RESOURCES_TEXT_ROOM];
+    resources_print(item, is_short, amount);
+    return item->amount ? print_format("%s=%s", item->name, amount) : print_format("no %s", item->name);
+}
+
+static void describe_missing(const struct control_member *member, const struct resources *demand,
+                             struct buffer *out)
+{
+    const char *separator = "";
+    for (size_t i = 0; i < demand->count; i++) {
+        struct resources_item had = demand->items[i];
+        had.amount = resources_capacity(&member->capacity, had.name);
+        if (had.amount >= demand->items[i].amount)
+            continue;
+        buffer_add_format(out, "%s%s", separator, describe(&had, true).text);
+        separator = " and ";
+    }
+}
+
+struct verdict {
+    const struct control_member *nearest; // node that comes closest, or NULL if none reported a capacity
+    const struct control_member *silent;  // a node that has not reported its capacity, or NULL
+    bool is_narrowed;                     // true if the job is restricted to some of the nodes
+};
+
+static int refuse(const struct definition *definition, const struct verdict *verdict)
+{
+    const struct resources *demand = &definition->demand;
+    const struct resources_item *lack = resources_find_shortage(&verdict->nearest->capacity, demand);
+    CLEANUP(buffer_deinit) struct buffer text = {0};
+    char job[NAME_JOB_ROOM];
+    name_join_job(definition->namespace_name, definition->name, job);
+    for (size_t i = 0; i < demand->count; i++)
+        buffer_add_format(&text, "%s%s", i ? " with " : "", describe(&demand->items[i], false).text);
+    buffer_add_format(&text, " fits no node%s; the nearest is %s with ",
+                      verdict->is_narrowed ? " that the job may run on" : "", verdict->nearest->name);
+    describe_missing(verdict->nearest, demand, &text);
+    if (verdict->silent)
+        buffer_add_format(&text, ", and %s has not reported its capacity", verdict->silent->name);
+    if (strcmp(lack->name, RESOURCES_SLOTS) == 0)
+        buffer_add_format(&text, "; request less, or start an agent with --slots %u", (unsigned)lack->amount);
+    else
+        buffer_add_format(&text, "; request less, or start an agent with --resource %s",
+                          describe(lack, false).text);
+    return print_failure("%s: %.*s", name_short_job(job), (int)text.size, (const char *)text.data);
+}
+
+static int check_capacity(const struct session *session, const struct definition *definition,
+                          const struct demand_nodes *nodes)
+{
+    const struct resources *demand = &definition->demand;
+    struct verdict verdict = {0};
+    for (size_t i = 0; i < nodes->count; i++) {
+        const struct control_member *member = &nodes->members[i];
+        if (!demand_may_run(&session->signer, definition, member))
+            verdict.is_narrowed = true;
+        else if (!resources_find_shortage(&member->capacity, demand))
+            return COMMAND_DONE;
+        else if (!member->capacity.count)
+            verdict.silent = member;
+        else if (!verdict.nearest || distance_of(member, demand) < distance_of(verdict.nearest, demand))
+            verdict.nearest = member;
+    }
+    return verdict.nearest ? refuse(definition, &verdict) : COMMAND_DONE;
+}
+
+static size_t count_matching(const struct session *session, const struct definition *definition,
+                             const struct demand_nodes *nodes)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < nodes->count; i++) {
+        const struct resources *capacity = &nodes->members[i].capacity;
+        count += demand_may_run(&session->signer, definition, &nodes->members[i]) &&
+                 (!capacity->count || !resources_find_shortage(capacity, &definition->demand));
+    }
+    return count;
+}
+
+static int check_parts(const struct definition *definition, size_t matching)
+{
+    const struct parts *parts = &definition->parts;
+    const struct print_text match =
+        print_format("%zu node%s", matching, matching == 1 ? " matches" : "s match");
+    unsigned count = parts->count;
+    char full[NAME_JOB_ROOM];
+    name_join_job(definition->namespace_name, definition->name, full);
+    const char *job = name_short_job(full);
+    if (parts->kind == PARTS_NODES && matching < count)
+        return print_failure(
+            "%s: needs %u nodes, but only %s; request fewer nodes, or %u shards, which can share a node", job,
+            count, match.text, count);
+    if (parts->kind == PARTS_ROLLING && matching > PARTS_COUNT_MAX)
+        return print_failure("%s: a rolling run covers at most %d nodes, but %s; select fewer with a label",
+                             job, PARTS_COUNT_MAX, match.text);
+    if (parts->kind == PARTS_SHARDS && matching && matching < count)
+        print_notice("%s: %u shards, but only %s; some nodes will run several shards", job, count,
+                     match.text);
+    return COMMAND_DONE;
+}
+
+// Warns if no node is called `name`. This is not an error because the node may join later, but usually the
+// name is a typo or a host name.
+static void warn_unknown_node(const char *name, const char *effect, struct demand_nodes *nodes)
+{
+    struct typo typo = {.typed = name};
+    if (!name[0] || strcmp(nodes->last_unknown, name) == 0)
+        return;
+    for (size_t i = 0; i < nodes->count; i++)
+        if (strcmp(nodes->members[i].name, name) == 0)
+            return;
+    for (size_t i = 0; i < nodes->count; i++)
+        typo_offer(&typo, nodes->members[i].name);
+    print_notice("%s is not in the fleet, so %s; %s", name, effect,
+                 typo_hint(&typo, "`katydid members` lists the nodes").text);
+    snprintf(nodes->last_unknown, sizeof nodes->last_unknown, "%s", name);
+}
+
+static void warn_unknown_nodes(const struct definition *definition, struct demand_nodes *nodes)
+{
+    warn_unknown_node(definition->node, "its jobs cannot run until it joins", nodes);
+    warn_unknown_node(definition->prefer, "jobs that prefer it run on other nodes", nodes);
+    for (size_t i = 0; i < definition->not_node_count; i++)
+        warn_unknown_node(definition->not_nodes[i], "excluding it has no effect", nodes);
+}
+
+int demand_check_among(struct session *session, const struct definition *definition,
+                       struct demand_nodes *nodes)
+{
+    if (!definition->demand.count && !definition->parts.kind && !definition_chooses_nodes(definition))
+        return COMMAND_DONE;
+    RETURN_IF_ERROR(demand_nodes_load(&session->client, nodes));
+    warn_unknown_nodes(definition, nodes);
+    if (definition->demand.count)
+        RETURN_IF_ERROR(check_capacity(session, definition, nodes));
+    return check_parts(definition, count_matching(session, definition, nodes));
+}
+
+int demand_check(struct session *session, const struct definition *definition)
+{
+    CLEANUP(demand_nodes_deinit) struct demand_nodes nodes = {0};
+    // The agent itself warns about an unknown pinned node when a single job is saved.
+    memcpy(nodes.last_unknown, definition->node, sizeof nodes.last_unknown);
+    return demand_check_among(session, definition, &nodes);
+}
+
+void demand_nodes_deinit(struct demand_nodes *nodes)
+{
+    free(nodes->members);
+    arena_deinit(&nodes->arena);
+    *nodes = (struct demand_nodes){0};
+}

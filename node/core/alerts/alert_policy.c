@@ -1,0 +1,187 @@
+#include "node/core/alerts/alert_policy.h"
+
+#include "node/ledger/occurrence.h"
+#include "proto/base/bytes.h"
+#include "proto/base/limits.h"
+#include "proto/reason/reason.h"
+
+#include <string.h>
+
+enum { // byte offsets within an encoded alert
+    AT_MARK = NODE_ID_SIZE,
+    AT_KIND,
+    AT_STATUS,
+    AT_TRIES,
+    AT_MADE,
+    TIME_SIZE = 6,
+    AT_BAD = AT_MADE + TIME_SIZE,
+    MARK = 'N',
+    TRIES_MAX = 16,
+    FREE_COUNT = 2, // alerts per job and day before flap damping applies
+};
+_Static_assert((int)AT_BAD + (int)TIME_SIZE == (int)HASH_SIZE,
+               "an encoded alert must fill a cause hash exactly");
+
+struct node_id news_subject(const char *job, uint64_t life)
+{
+    const struct hash hash = job_hash_of(job, life);
+    struct node_id subject;
+    memcpy(subject.b, hash.b, sizeof subject.b);
+    return subject;
+}
+
+struct hash news_encode(const struct news *news)
+{
+    struct hash cause = {.b = {[AT_MARK] = MARK,
+                               [AT_KIND] = (uint8_t)news->kind,
+                               [AT_STATUS] = (uint8_t)news->status,
+                               [AT_TRIES] = news->tries}};
+    memcpy(cause.b, news->subject.b, NODE_ID_SIZE);
+    bytes_store((uint64_t)news->at_ms, cause.b + AT_MADE, TIME_SIZE);
+    bytes_store((uint64_t)news->bad_ms, cause.b + AT_BAD, TIME_SIZE);
+    return cause;
+}
+
+bool news_decode(const struct hash *cause, struct news *ret_alert)
+{
+    const uint8_t *b = cause->b;
+    struct news news = {.kind = (enum news_kind)b[AT_KIND],
+                        .status = (enum ledger_status)b[AT_STATUS],
+                        .tries = b[AT_TRIES],
+                        .at_ms = (int64_t)bytes_load(b + AT_MADE, TIME_SIZE),
+                        .bad_ms = (int64_t)bytes_load(b + AT_BAD, TIME_SIZE)};
+    if (b[AT_MARK] != MARK || b[AT_KIND] < NEWS_FAILING || b[AT_KIND] > NEWS_TRANSIENT ||
+        b[AT_STATUS] >= LEDGER_OK || news.tries > TRIES_MAX || news.at_ms > LIMIT_WALL_MS_MAX ||
+        news.bad_ms > LIMIT_WALL_MS_MAX)
+        return false;
+    memcpy(news.subject.b, b, NODE_ID_SIZE);
+    *ret_alert = news;
+    return true;
+}
+
+enum reason_code news_reason(const struct hash *cause)
+{
+    static const enum reason_code OF_JOBS[] = {[NEWS_FAILING] = REASON_BY_ALERT_FAILING,
+                                               [NEWS_REMINDER] = REASON_BY_ALERT_STILL_FAILING,
+                                               [NEWS_RECOVERED] = REASON_BY_ALERT_RECOVERED,
+                                               [NEWS_TRANSIENT] = REASON_BY_ALERT_FAILED_AND_RECOVERED};
+    struct news news;
+    if (!news_decode(cause, &news))
+        return REASON_BY_ALERT;
+    if (news.status)
+        return OF_JOBS[news.kind];
+    return news.kind == NEWS_RECOVERED ? REASON_BY_ALERT_NODE_ONLINE : REASON_BY_ALERT_NODE_OFFLINE;
+}
+
+// --- alert history ---
+
+void news_add(struct news_history *history, const struct news *news, enum news_delivery delivery)
+{
+    if (news->at_ms >= history->last.at_ms) {
+        history->last = *news;
+        history->delivery = delivery;
+    }
+    if (delivery == NEWS_DELIVERED && news->at_ms >= history->delivered.at_ms)
+        history->delivered = *news;
+    history->delivered_count += delivery == NEWS_DELIVERED;
+}
+
+// Returns the alert that users currently regard as an open failure, or NULL. Delivered alerts are forgotten
+// after a day, but a later undelivered reminder or recovery implies that there was one.
+static const struct news *find_open_alert(const struct news_history *history)
+{
+    if (history->delivered.kind)
+        return history->delivered.kind == NEWS_FAILING || history->delivered.kind == NEWS_REMINDER
+                   ? &history->delivered
+                   : NULL;
+    return history->last.kind == NEWS_REMINDER || history->last.kind == NEWS_RECOVERED ? &history->last
+                                                                                       : NULL;
+}
+
+// Returns true for an offline node or a blocked job. These are reported only while they last, because the
+// observer may itself have been partitioned.
+static bool is_absence(enum ledger_status status)
+{
+    return status == LEDGER_OPEN || status == LEDGER_BLOCKED;
+}
+
+static bool is_owed(const struct news_history *history)
+{
+    return history->delivery == NEWS_UNDELIVERED && !is_absence(history->last.status);
+}
+
+bool news_is_pending(const struct news_history *history)
+{
+    return find_open_alert(history) || is_owed(history);
+}
+
+// --- choosing the next alert ---
+
+static bool has_to_wait(const struct news_history *history, int64_t wall_ms)
+{
+    int64_t retry_ms = MIN_OF((int64_t)NEWS_RETRY_MS << history->last.tries, (int64_t)NEWS_RETRY_MS_MAX);
+    if (!history->last.kind || history->delivery == NEWS_DELIVERED)
+        return false;
+    return wall_ms - history->last.at_ms <
+           (history->delivery == NEWS_IN_FLIGHT ? NEWS_RETRY_MS_MAX : retry_ms);
+}
+
+static bool is_flapping(const struct news_history *history, const struct news_state *state,
+                        uint32_t free_count, int64_t wall_ms)
+{
+    return !is_absence(state->status) && history->delivered_count >= free_count &&
+           wall_ms - state->bad_ms < NEWS_CALM_MS;
+}
+
+static enum news_kind next_when_ok(const struct news_history *history, const struct news_state *state,
+                                   const struct news_rules *rules)
+{
+    if (state->bad_ms <= history->delivered.bad_ms) // this failure was already reported as resolved
+        return 0;
+    if (is_absence(state->status))
+        return state->is_bad && rules->wall_ms - state->bad_ms >= rules->grace_ms ? NEWS_FAILING : 0;
+    if (state->is_bad || is_flapping(history, state, FREE_COUNT, rules->wall_ms))
+        return NEWS_FAILING;
+    return is_owed(history) || state->bad_ms > MAX_OF(rules->since_ms, rules->wall_ms - NEWS_FRESH_MS)
+               ? NEWS_TRANSIENT
+               : 0;
+}
+
+static enum news_kind next_when_failing(const struct news_history *history, const struct news *open_alert,
+                                        const struct news_state *state, int64_t wall_ms)
+{
+    if (!state->is_bad && state->good_ms < open_alert->bad_ms) // the reporter has not seen the failure yet
+        return 0;
+    if (!state->is_bad && !is_flapping(history, state, FREE_COUNT + 1, wall_ms))
+        return NEWS_RECOVERED;
+    if (open_alert->status <= LEDGER_MISSED && state->status >= LEDGER_TIMEOUT &&
+        state->bad_ms >= open_alert->bad_ms)
+        return NEWS_FAILING; // the job did not start before; now it starts but fails
+    return wall_ms - history->delivered.at_ms >= NEWS_REMINDER_MS ? NEWS_REMINDER : 0;
+}
+
+bool news_next(const struct news_history *history, const struct news_state *state,
+               const struct news_rules *rules, struct news *ret_alert)
+{
+    const struct news *open_alert = find_open_alert(history);
+    if (has_to_wait(history, rules->wall_ms))
+        return false;
+    struct news news = {.subject = state->subject,
+                        .kind = open_alert ? next_when_failing(history, open_alert, state, rules->wall_ms)
+                                           : next_when_ok(history, state, rules),
+                        .status = state->status,
+                        .tries = history->last.kind && history->delivery != NEWS_DELIVERED
+                                     ? (uint8_t)MIN_OF(history->last.tries + 1, TRIES_MAX)
+                                     : 0,
+                        .at_ms = MAX_OF(rules->wall_ms, history->last.at_ms + 1),
+                        .bad_ms = state->bad_ms};
+    // Keep the failure time of the open alert for an offline node, or if the current state is older than that
+    // alert.
+    if (open_alert && (!state->status || state->bad_ms < open_alert->bad_ms)) {
+        news.status = open_alert->status;
+        news.bad_ms = open_alert->bad_ms;
+    }
+    if (news.kind)
+        *ret_alert = news;
+    return news.kind != 0;
+}

@@ -1,0 +1,218 @@
+#include "node/core/alerts/alert_trigger.h"
+
+#include "crdt/directory.h"
+#include "crdt/directory_node.h"
+#include "crdt/hlc_stamp.h"
+#include "gossip/gossip.h"
+#include "gossip/members.h"
+#include "node/core/triggers/sources/trigger_sources.h"
+#include "node/core/alerts/job_health.h"
+#include "node/core/alerts/alert_policy.h"
+#include "node/core/job/blackout.h"
+#include "node/core/job/jobs.h"
+#include "node/ledger/attempts.h"
+#include "node/ledger/retry.h"
+#include "node/core/membership/fleet.h"
+#include "node/core/scheduler/schedule.h"
+#include "node/core/state/self.h"
+#include "node/core/alerts/health_report.h"
+#include "proto/base/sorted.h"
+
+#include <stdlib.h>
+
+struct subject {
+    struct news_state state; // must be first: the array is sorted by its subject id
+    struct news_history history;
+    bool has_state; // `state` is valid
+};
+
+struct scan {
+    struct schedule *schedule;
+    struct job *job;
+    uint16_t trigger;
+    struct subject *subjects; // owned, sorted
+    size_t count, capacity;
+    size_t in_flight_count;
+};
+
+static struct subject *find_subject(const struct scan *scan, const struct node_id *id)
+{
+    size_t at;
+    return sorted_find(SORTED(scan->subjects, scan->count, sorted_by_node), id, &at) ? &scan->subjects[at]
+                                                                                     : NULL;
+}
+
+static struct subject *get_subject(struct scan *scan, const struct node_id *id)
+{
+    size_t at;
+    if (!sorted_find(SORTED(scan->subjects, scan->count, sorted_by_node), id, &at))
+        SORTED_INSERT(scan->subjects, scan->count, scan->capacity, at)->state.subject = *id;
+    return &scan->subjects[at];
+}
+
+// Fetches the trigger each time, because starting a run may evict the definition from the cache.
+static const struct definition_trigger *trigger_of(const struct scan *scan)
+{
+    return &jobs_definition(scan->schedule->jobs, scan->job)->triggers[scan->trigger];
+}
+
+// --- alerts already sent ---
+
+static enum news_delivery fate_of(const struct scan *scan, const struct known_due *due)
+{
+    struct retry retry;
+    if (due->status == LEDGER_OK)
+        return NEWS_DELIVERED;
+    return due->status == LEDGER_OPEN ||
+                   retry_find(jobs_definition(scan->schedule->jobs, scan->job), due, &retry)
+               ? NEWS_IN_FLIGHT
+               : NEWS_UNDELIVERED;
+}
+
+// Collects the channel's recent alerts from all schedule versions, so that editing the channel repeats no
+// alert.
+static void add_sent_alerts(struct scan *scan)
+{
+    int64_t wall_ms = scan->schedule->self->wall_ms;
+    for (size_t i = 0; i < scan->job->attempts.count; i++) {
+        const struct known_due *due = &scan->job->attempts.items[i];
+        struct news news;
+        if (!known_is_event(&due->key) || jobs_is_task(scan->job, &due->key.target) ||
+            !news_decode(&due->key.cause, &news) || news.at_ms > wall_ms + NEWS_RETRY_MS ||
+            news.at_ms < wall_ms - 2 * NEWS_REMINDER_MS)
+            continue;
+        enum news_delivery fate = fate_of(scan, due);
+        scan->in_flight_count += fate == NEWS_IN_FLIGHT && wall_ms - news.at_ms < NEWS_RETRY_MS_MAX;
+        news_add(&get_subject(scan, &news.subject)->history, &news, fate);
+    }
+}
+
+// --- current state ---
+
+static bool is_wanted(const struct scan *scan, const struct job *job)
+{
+    const struct definition_trigger *trigger = trigger_of(scan);
+    bool is_named = !trigger->job_count;
+    if (!job || !job->row || job->spec.is_paused || job == scan->job ||
+        !(trigger->changes & DEFINITION_OF_JOBS))
+        return false;
+    for (size_t i = 0; i < trigger->job_count; i++)
+        is_named |= upstream_matches(trigger->jobs[i], job->name, false);
+    return is_named;
+}
+
+// Merges one health report. A per-node job is failing while it fails on any node, and recovers only when that
+// node reports success.
+static void add_report(struct subject *subject, const struct job *job, const struct message_health *report)
+{
+    struct news_state *state = &subject->state;
+    bool is_bad = report->bad_ms > report->good_ms;
+    if (is_bad != state->is_bad ? is_bad : report->bad_ms >= state->bad_ms) {
+        state->is_bad = is_bad;
+        state->status = report->status;
+        state->bad_ms = report->bad_ms;
+        state->good_ms = job->spec.is_per_node ? report->bad_ms : report->good_ms;
+    }
+    subject->has_state = true;
+}
+
+static void add_jobs(struct scan *scan)
+{
+    const struct health *health = &scan->schedule->causes->health;
+    for (size_t i = 0; i < health->report_count; i++) {
+        const struct health_report *report = &health->reports[i];
+        const struct job *job = jobs_find(scan->schedule->jobs, report->message.job);
+        if (is_wanted(scan, job) && job->life == report->message.life)
+            add_report(get_subject(scan, &report->subject), job, &report->message);
+    }
+}
+
+// Records whether a node is offline. Nodes that left, were expelled or were replaced raise no alert. Time
+// during which this node was suspended does not count.
+static void add_node(struct scan *scan, const struct members_node *member)
+{
+    const struct fleet *fleet = scan->schedule->fleet;
+    const struct self *self = scan->schedule->self;
+    const struct directory_node *node = directory_find(&self->directory, &member->id);
+    enum fleet_state state = fleet_state_of(fleet, &member->id);
+    bool is_online = state == FLEET_ALIVE || node_id_equal(&member->id, &self->id);
+    bool is_offline = !is_online && state != FLEET_LEFT && node && fleet_is_gone(fleet, &member->id) &&
+                      !fleet_is_obsolete(fleet, node);
+    struct subject *subject = is_offline  ? get_subject(scan, &member->id)
+                              : is_online ? find_subject(scan, &member->id)
+                                          : NULL;
+    if (!subject)
+        return;
+    uint64_t since_ms =
+        MAX_OF(state == FLEET_DEAD ? member->state_ms : member->unheard_ms, fleet->returned_ms);
+    subject->has_state = true;
+    subject->state.is_bad = is_offline;
+    subject->state.bad_ms = is_offline ? MAX_OF(self->wall_ms - (int64_t)(self->now_ms - since_ms), 1) : 0;
+    subject->state.good_ms = is_offline ? 0 : LIMIT_WALL_MS_MAX;
+}
+
+static void add_nodes(struct scan *scan)
+{
+    const struct members *members = gossip_members(scan->schedule->fleet->gossip);
+    if (!(trigger_of(scan)->changes & DEFINITION_OF_MACHINES) || !fleet_is_settled(scan->schedule->fleet))
+        return;
+    for (size_t i = 0; i < members->count; i++)
+        add_node(scan, members->nodes[i]);
+}
+
+static bool lacks_report(const struct subject *subject)
+{
+    return subject && !subject->has_state && subject->history.last.status &&
+           news_is_pending(&subject->history);
+}
+
+// Requests reports for jobs with an open alert but no report. Their current owner may not know of the failure
+// and so would never report the recovery.
+static void request_reports(const struct scan *scan)
+{
+    const struct jobs *jobs = scan->schedule->jobs;
+    bool is_any = false;
+    for (size_t i = 0; scan->schedule->causes->health.is_repeating && i < scan->count; i++)
+        is_any |= lacks_report(&scan->subjects[i]);
+    for (size_t i = 0; is_any && i < jobs->count; i++) {
+        const struct job *job = jobs->items[i];
+        const struct node_id id = news_subject(job->name, job->life);
+        if (lacks_report(find_subject(scan, &id)) && is_wanted(scan, job))
+            bulletin_request(scan->schedule, job);
+    }
+}
+
+// --- sending alerts ---
+
+// Starts the alerts that are due, either first tries or repeats. First tries go first, so that an
+// undeliverable alert blocks no others.
+static void send_alerts(struct scan *scan, bool is_first_try)
+{
+    const struct news_rules rules = {.wall_ms = scan->schedule->self->wall_ms,
+                                     .since_ms = stamp_wall_ms(scan->job->spec.since),
+                                     .grace_ms = (int64_t)trigger_of(scan)->delay_ms};
+    for (size_t i = 0; i < scan->count && scan->in_flight_count < NEWS_TRIGGER_IN_FLIGHT_MAX; i++) {
+        const struct subject *subject = &scan->subjects[i];
+        struct news news;
+        if (!subject->has_state || !news_next(&subject->history, &subject->state, &rules, &news) ||
+            !news.tries != is_first_try)
+            continue;
+        const struct hash cause = news_encode(&news);
+        scan->in_flight_count += schedule_fire(scan->schedule, scan->job, scan->trigger, &cause);
+    }
+}
+
+void news_trigger_scan(struct schedule *schedule, struct job *job, uint16_t trigger)
+{
+    struct scan scan = {.schedule = schedule, .job = job, .trigger = trigger};
+    if (!job->health.is_read || !schedule_can_claim(schedule, job) ||
+        blackout_reason(job, trigger, schedule->self->wall_ms))
+        return;
+    add_sent_alerts(&scan);
+    add_jobs(&scan);
+    add_nodes(&scan);
+    request_reports(&scan);
+    send_alerts(&scan, true);
+    send_alerts(&scan, false);
+    free(scan.subjects);
+}

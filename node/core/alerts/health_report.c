@@ -1,0 +1,273 @@
+#include "node/core/alerts/health_report.h"
+
+#include "node/calendar/due.h"
+#include "node/core/triggers/sources/trigger_sources.h"
+#include "node/core/alerts/job_health.h"
+#include "node/core/alerts/alert_policy.h"
+#include "node/core/effect.h"
+#include "node/core/event.h"
+#include "node/core/job/jobs.h"
+#include "node/core/job/owner.h"
+#include "node/ledger/attempts.h"
+#include "node/core/membership/fleet.h"
+#include "node/core/scheduler/schedule.h"
+#include "node/core/scheduler/suspension.h"
+#include "node/core/state/outbox.h"
+#include "node/core/state/query_id.h"
+#include "node/core/state/self.h"
+#include "node/core/transport/links.h"
+#include "proto/base/sorted.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+enum {
+    READ_COUNT = 16,           // due times read per job
+    RECALL_COUNT = 4,          // failures read per job; the latest may still be retried
+    READ_CHANNEL_COUNT = 2048, // due times read per alert channel
+    READ_CHANNEL_MS = NEWS_REMINDER_MS + 3600 * 1000,
+};
+
+static bool is_self(const struct schedule *schedule, const struct node_id *id)
+{
+    return node_id_equal(id, &schedule->self->id);
+}
+
+static bool is_responsible(const struct job *job)
+{
+    return job->row && !job->spec.is_paused &&
+           (job->tenure.role == TENURE_OWNER || job->ranking.records_skips);
+}
+
+static bool can_report(const struct job *job)
+{
+    return is_responsible(job) && job->health.is_read && !job->health.wait_s;
+}
+
+// --- reading history ---
+
+static void begin_reading(struct schedule *schedule, const struct effect_query *query)
+{
+    struct health *health = &schedule->causes->health;
+    struct health_query *reading = APPEND(health->queries, health->query_count, health->query_capacity);
+    reading->query = query->query;
+    reading->is_recall = query->kind == EFFECT_QUERY_ENDS;
+    snprintf(reading->job, sizeof reading->job, "%s", query->job);
+    outbox_query(&schedule->self->outbox, query);
+}
+
+static void read_disk(struct schedule *schedule, struct job *job)
+{
+    struct health *health = &schedule->causes->health;
+    if (job->health.is_queried || (health->query_count >= HEALTH_QUERY_COUNT_MAX && !job->health.is_channel))
+        return;
+    job->health.is_queried = true;
+    const struct effect_query query = {
+        .query = query_id_new(schedule->self, QUERY_HEALTH),
+        .kind = EFFECT_QUERY_RUNS,
+        .job = job->name,
+        .since_ms = job->health.is_channel ? MAX_OF(schedule->self->wall_ms - READ_CHANNEL_MS, 0) : 0,
+        .until_ms = schedule->self->wall_ms,
+        .limit = job->health.is_channel ? READ_CHANNEL_COUNT : READ_COUNT};
+    begin_reading(schedule, &query);
+}
+
+static struct health_query *find_reading(const struct health *health, uint64_t query)
+{
+    return FIND_BY(health->queries, health->query_count, query, &query);
+}
+
+bool bulletin_row(struct schedule *schedule, uint64_t query, const struct event_row *row)
+{
+    const struct health_query *reading = find_reading(&schedule->causes->health, query);
+    struct job *job = reading ? jobs_find(schedule->jobs, reading->job) : NULL;
+    if (!job || (row->kind != EVENT_ROW_RESULT && row->kind != EVENT_ROW_VERDICT) ||
+        fleet_is_expelled(schedule->fleet, &row->signer))
+        return reading != NULL;
+    health_apply(schedule->causes, row);
+    const struct ledger_result *result = &row->is.result;
+    struct news news;
+    if (job->health.is_channel && !reading->is_recall && row->kind == EVENT_ROW_RESULT &&
+        result->status == LEDGER_OK && result->count == 1 && result->occurrence.life == job->life &&
+        news_decode(&result->occurrence.cause, &news))
+        known_result(&job->attempts, result, &row->signer);
+    return true;
+}
+
+bool bulletin_rows_done(struct schedule *schedule, uint64_t query)
+{
+    struct health *health = &schedule->causes->health;
+    const struct health_query *reading = find_reading(health, query);
+    if (!reading)
+        return false;
+    struct job *job = jobs_find(schedule->jobs, reading->job);
+    if (job && reading->is_recall)
+        job->health.is_recalled = job->health.is_recalling;
+    else if (job)
+        job->health.is_read = job->health.is_queried;
+    SORTED_REMOVE(health->queries, health->query_count, (size_t)(reading - health->queries));
+    return true;
+}
+
+// --- sending reports ---
+
+static void send_to(struct schedule *schedule, const struct node_id *to, enum message_type type,
+                    const struct message_health_list *list)
+{
+    for (size_t at = 0; at < list->count;) {
+        CLEANUP(buffer_deinit) struct buffer body = {0};
+        at += message_health_encode(list->items + at, list->count - at, &body);
+        if (is_self(schedule, to))
+            (void)bulletin_received(schedule, to, type, buffer_view(&body));
+        else
+            (void)links_send(schedule->net, to, type, buffer_view(&body));
+    }
+}
+
+static void add_recipient(struct schedule *schedule, const struct node_id *id, struct hasher *hasher)
+{
+    struct health *health = &schedule->causes->health;
+    if (!node_id_is_among(id, health->recipients, health->recipient_count))
+        *APPEND(health->recipients, health->recipient_count, health->recipient_capacity) = *id;
+    hasher_add(hasher, id, sizeof *id);
+    hasher_add_u64(hasher, is_self(schedule, id) ? 0 : fleet_generation(schedule->fleet, id));
+}
+
+// Lists the owners of all channels and returns a digest of the list. A first-ranked node is included even
+// before its takeover, and keeps the reports until then.
+static struct hash find_recipients(struct schedule *schedule)
+{
+    struct health *health = &schedule->causes->health;
+    struct hasher hasher;
+    hasher_start(&hasher, "katydid-hearers");
+    for (size_t i = 0; i < health->channel_count; i++) {
+        const struct job *channel = health->channels[i];
+        struct owner_rank rank;
+        owner_rank(schedule->jobs, channel, NULL, 0, &rank);
+        if (rank.count && !rank.none_eligible)
+            add_recipient(schedule, &rank.nodes[0], &hasher);
+        if (channel->tenure.role == TENURE_OWNER)
+            add_recipient(schedule, &schedule->self->id, &hasher);
+        hasher_add(&hasher, &channel->spec.definition_id, sizeof channel->spec.definition_id);
+    }
+    return hasher_finish(&hasher);
+}
+
+enum { SOON_MS = 5000 }; // early repeat, as a new channel owner may not be listening yet
+
+void bulletin_tick(struct schedule *schedule)
+{
+    struct health *health = &schedule->causes->health;
+    health_expire(schedule->causes);
+    health->recipient_count = 0;
+    if (!health->channel_count)
+        return;
+    const struct hash digest = find_recipients(schedule);
+    bool is_change = !hash_equal(&digest, &health->recipients_digest);
+    health->recipients_digest = digest;
+    health->is_repeating = is_change || schedule->self->now_ms >= health->repeat_ms;
+    if (health->is_repeating)
+        health->repeat_ms = schedule->self->now_ms + (is_change ? SOON_MS : HEALTH_REPEAT_MS);
+}
+
+// Marks a blocked job as failing at once. Its skip record is written only after the catch-up window, up to a
+// day later.
+static void note_blocked(const struct schedule *schedule, struct job *job)
+{
+    int64_t due_ms;
+    for (size_t i = 0; stall_may_settle(schedule, job) && job->suspension->status == LEDGER_BLOCKED &&
+                       i < job->trigger_count;
+         i++) {
+        const struct trigger_state *slot = &job->triggers[i];
+        if (slot->compiled &&
+            due_next(slot->compiled, MAX_OF(slot->cursor.decided_ms, job->health.good_ms), &due_ms) &&
+            due_ms <= schedule->self->wall_ms)
+            health_set_failed(job, LEDGER_BLOCKED, due_ms);
+    }
+}
+
+bool bulletin_load(struct schedule *schedule, struct job *job)
+{
+    struct job_health *own = &job->health;
+    if (own->is_recalled && is_responsible(job))
+        note_blocked(schedule, job);
+    if (own->is_recalling || schedule->causes->health.query_count >= HEALTH_QUERY_COUNT_MAX)
+        return own->is_recalled;
+    own->is_recalling = true;
+    begin_reading(schedule, &(struct effect_query){.query = query_id_new(schedule->self, QUERY_HEALTH),
+                                                   .kind = EFFECT_QUERY_ENDS,
+                                                   .job = job->name,
+                                                   .target = jobs_target(schedule->jobs, job),
+                                                   .until_ms = schedule->self->wall_ms,
+                                                   .limit = RECALL_COUNT});
+    return false;
+}
+
+void bulletin_tick_job(struct schedule *schedule, struct job *job)
+{
+    struct health *health = &schedule->causes->health;
+    struct job_health *own = &job->health;
+    if (own->wait_s)
+        own->wait_s--;
+    if (!is_responsible(job))
+        own->is_unreported = own->bad_ms != 0; // report it if this node becomes responsible
+    if (!health->channel_count || !is_responsible(job))
+        return;
+    read_disk(schedule, job);
+    note_blocked(schedule, job);
+    bool is_recent_failure =
+        own->bad_ms > own->good_ms || own->bad_ms > schedule->self->wall_ms - NEWS_FRESH_MS;
+    if (!own->bad_ms || !can_report(job) ||
+        !(own->is_unreported || (health->is_repeating && is_recent_failure)))
+        return;
+    own->is_unreported = false;
+    *APPEND(health->unsent, health->unsent_count, health->unsent_capacity) = health_of(job);
+}
+
+void bulletin_send(struct schedule *schedule)
+{
+    struct health *health = &schedule->causes->health;
+    for (size_t i = 0; i < health->recipient_count; i++)
+        send_to(schedule, &health->recipients[i], MESSAGE_HEALTH,
+                &(struct message_health_list){health->unsent, health->unsent_count});
+    health->unsent_count = 0;
+}
+
+// --- requesting and receiving reports ---
+
+void bulletin_request(struct schedule *schedule, const struct job *job)
+{
+    struct message_health asked = health_of(job);
+    struct owner_rank rank;
+    owner_rank(schedule->jobs, job, NULL, 0, &rank);
+    if (rank.count)
+        send_to(schedule, &rank.nodes[0], MESSAGE_HEALTH_WANT, &(struct message_health_list){&asked, 1});
+}
+
+// Replies with the requested reports, reusing the request's list.
+static void reply_reports(struct schedule *schedule, const struct node_id *to,
+                          struct message_health_list *list)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < list->count; i++) {
+        const struct job *job = jobs_find(schedule->jobs, list->items[i].job);
+        if (job && can_report(job))
+            list->items[count++] = health_of(job);
+    }
+    list->count = count;
+    send_to(schedule, to, MESSAGE_HEALTH, list);
+}
+
+bool bulletin_received(struct schedule *schedule, const struct node_id *from, enum message_type type,
+                       struct bytes body)
+{
+    CLEANUP(arena_deinit) struct arena arena = {0};
+    struct message_health_list list = {0};
+    bool is_well_formed = message_health_decode(body, &arena, &list) == 0;
+    if (type == MESSAGE_HEALTH_WANT)
+        reply_reports(schedule, from, &list);
+    else
+        for (size_t i = 0; i < list.count; i++)
+            health_receive(schedule->causes, from, &list.items[i]);
+    return is_well_formed;
+}

@@ -1,0 +1,61 @@
+// api_preflight.c - remote preflight check: asks a job's target nodes whether anything would prevent it from
+// starting.
+#include "node/core/api/api.h"
+
+#include "crdt/directory.h"
+#include "crdt/directory_node.h"
+#include "node/core/query/pending_answer.h"
+#include "node/core/query/peer_query.h"
+#include "node/core/job/jobs.h"
+#include "node/core/membership/fleet.h"
+#include "node/core/state/query_id.h"
+#include "node/core/state/self.h"
+
+enum { CHECK_NODES_MAX = 8 }; // a sample is enough, as nodes tend to be alike
+
+// Selects live target nodes other than this one. Suspect nodes are skipped, because a user is waiting and the
+// check is only advisory.
+static size_t choose_nodes(const struct api *api, const struct job *job, struct node_id out[CHECK_NODES_MAX])
+{
+    const struct jobs_reach reach = jobs_reach_of(api->jobs, job);
+    size_t count = 0;
+    for (const struct directory_node *node = NULL; (node = directory_next(&api->self->directory, node));) {
+        if (node_id_equal(&node->id, &api->self->id) ||
+            fleet_state_of(api->fleet, &node->id) != FLEET_ALIVE || !jobs_reaches(&reach, node))
+            continue;
+        if (count < CHECK_NODES_MAX)
+            out[count++] = node->id;
+        else if (jobs_prefers(&reach, node))
+            out[0] = node->id;
+    }
+    return count;
+}
+
+void api_look(struct api *api, uint64_t client, const struct control_request *request)
+{
+    const struct job *job = jobs_find(api->jobs, request->job);
+    struct node_id nodes[CHECK_NODES_MAX];
+    size_t count = job && job->row ? choose_nodes(api, job, nodes) : 0;
+    struct answer *answer = answer_new(api->answers, client, request);
+    answer->query = query_id_new(api->self, QUERY_API);
+    answer->deadline_ms = api->self->now_ms + ASK_TIMEOUT_MS;
+    answer->waiting = count ? ask_preflight(api->intake, answer, job, nodes, count) : 0;
+    if (!answer->waiting)
+        api_look_done(api, answer);
+}
+
+void api_look_received(struct api *api, const struct answer *answer, const char *problem,
+                       const struct node_id *from)
+{
+    struct control_reply reply = {
+        .kind = CONTROL_REPLY_STORY,
+        .is.story = {
+            .node = fleet_node_name(api->fleet, from), .what = problem, .job = answer->job, .about = ""}};
+    if (problem[0])
+        answer_reply(api->answers, answer->client, &reply);
+}
+
+void api_look_done(struct api *api, struct answer *answer)
+{
+    answer_finish_anyway(api->answers, answer);
+}

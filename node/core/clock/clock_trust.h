@@ -1,0 +1,129 @@
+// clock_trust.h - clock trust: whether this machine's wall clock can be relied on, and what happens if it cannot.
+//
+// This module holds the clock state and answers queries about it; intake/clock_evaluate.h evaluates the
+// evidence and detects clock jumps. Clocks are checked, not synchronized: that is left to NTP.
+//
+// A clock is trusted unless one of the following holds:
+// - It is earlier than the build time or the last stored time (as on a machine without an RTC battery), and
+//   no trusted peers agree with it.
+// - It is more than CLOCK_FAR_MS, less the measurement error, from the fleet median. The median is taken over
+//   synchronized nodes if there are any, otherwise over all trusted ones, including this node if it
+//   qualifies. Of two middle values the one nearer to our clock is used, so that two nodes that disagree do
+//   not both distrust themselves. If both are far from an untrusted clock, the one nearer to our corrected
+//   time is used.
+//
+//             evidence against it                evidence is gone, or `clock trust`
+//   trusted ----------------------> not trusted --------------------------------------> trusted
+//
+// With an untrusted clock the node owns no calendar jobs and accepts no changes; interval and boot jobs
+// continue on fleet time. While the clock is far from the peers', the core adds a correction to every
+// timestamp. Its due times then match the fleet's, so none is lost when the clock is fixed or a job moves.
+// Unreachable peers' clocks are assumed to keep running as before. A lone node continues from the last stored
+// time.
+//
+// The stored time may itself be wrong, if the machine once booted in the future. A clock that is
+// synchronized, or was set while this process ran, overrides it: at once if the stored time came from no
+// clock that was stable for CLOCK_PROVEN_MS, otherwise after CLOCK_SURE_MS, so that a brief glitch decides
+// nothing.
+//
+// When time has gone back permanently, records for future times are removed and the network process restarts,
+// which clears those times from memory too. After a jump back of less than CLOCK_BACK_MS the times simply
+// recur, and nothing runs twice. Records that peers wrote with a wrong clock are kept while our own clock
+// could be the wrong one, and removed once the peers agree with it.
+//
+// After a clock step the peers are queried again. Until they reply, for at most CLOCK_ASK_MS, the core
+// ignores the step and starts no calendar jobs. A new process also queries before it starts anything. A lone
+// node accepts its clock as it is.
+//
+// After an operator runs `clock trust`, only the median can count against the clock. Every change of trust
+// and every step is recorded in the event log. A step forward triggers one catch-up.
+#ifndef NODE_CORE_CLOCK_CLOCK_TRUST_H
+#define NODE_CORE_CLOCK_CLOCK_TRUST_H
+
+#include "proto/base/bytes.h"
+
+struct self;
+
+enum {
+    CLOCK_FAR_MS = 60000,
+    CLOCK_STEP_MS = 1000,         // a difference this large between wall and elapsed time is a clock step
+    CLOCK_STORE_MS = 1800 * 1000, // interval for persisting the current time
+    // An unsynchronized clock is persisted only after running this long without a step.
+    CLOCK_PROVEN_MS = 1800 * 1000,
+    CLOCK_SURE_MS = 600 * 1000,
+    CLOCK_LOADED_MS = 5400 * 1000, // minimum span of recent history that a new process loads
+    CLOCK_BACK_MS = 1800 * 1000,
+    CLOCK_AHEAD_MS = 120 * 1000, // upper bound on how far ahead claims are made, including clock skew
+    CLOCK_AGING_SPEED = 24,      // without time sync, the aging clock runs at most this many times real time
+    CLOCK_OLD_MS = 6 * 3600 * 1000, // interval for persisting the aging clock
+    CLOCK_ASK_MS = 6000,
+    CLOCK_TABLE_MS = 2000,   // part of CLOCK_ASK_MS that startup waits for the peers' job table
+    CLOCK_ASK_COUNT = 3,     // number of peer replies that is sufficient
+    CLOCK_CORRECT_MS = 1000, // the correction is recomputed when it is off by more than this
+    CLOCK_BETTER_MS = 10000, // a lower error estimate is adopted after holding for this long
+    CLOCK_ERROR_UNKNOWN = 0,
+};
+
+#define CLOCK_STORED_KEY  "clock/stored" // keys in the meta table
+#define CLOCK_VOUCHED_KEY "clock/vouched"
+#define CLOCK_OLD_KEY     "clock/old"
+
+struct clock {
+    int64_t built_ms;        // build time of this program, or 0 if unknown
+    int64_t stored_ms;       // latest persisted time from a stable or synchronized clock
+    int64_t written_ms;      // latest time mentioned in local records at startup
+    int64_t certain_ms;      // written_ms minus the lead that is normal with a correct clock
+    int64_t vouched_ms;      // clock reading when an operator ran `clock trust`, or 0 if never
+    uint64_t vouched_ticket; // ticket of the write that stores vouched_ms
+    bool is_synchronised;    // the kernel reports that the clock is synchronized
+    uint32_t kernel_error_ms;
+    uint32_t error_ms;  // see clock_error_ms
+    uint64_t better_ms; // monotonic time at which a lower error estimate is adopted
+    bool is_distrusted;
+    char reason[160];      // packed reason (proto/reason/reason.h) why the clock is not trusted, or ""
+    int64_t offset_ms;     // fleet median minus our clock
+    int64_t apart_ms;      // like offset_ms, but with this node left out of the median
+    size_t peer_count;     // number of peers in the median, or 0 if none was measured
+    bool has_future;       // the disk may contain records for future times
+    int64_t system_ms;     // the uncorrected system clock
+    int64_t correction_ms; // added to the system clock to get self.wall_ms
+    bool follows_peers;    // the correction follows the peers rather than the last stored time
+    bool was_set;          // the clock was stepped while this process ran
+    uint64_t set_ms;       // monotonic time of the last step, or of the process start
+    int64_t reached_ms;    // highest wall time that this process has used
+    int64_t aging_ms,
+        aging_stored_ms;     // the aging clock (see clock_aging_ms()) and its stored value; 0 if unknown
+    uint64_t aged_ms;        // monotonic time at which aging_ms was last updated
+    int64_t followed_ms;     // self.wall_ms minus self.now_ms when jobs were last scheduled, or 0
+    bool must_restart;       // time has gone back permanently, so this process must restart
+    bool is_restarting;      // the restart has been requested
+    uint64_t query_until_ms; // monotonic deadline for querying the peers' clocks, or 0 if not querying
+    bool was_checked;        // the first round of clock queries has finished
+    int64_t last_wall_ms;    // system clock at the previous event
+    uint64_t last_boottime_ms;
+    int64_t step_ms; // size of a clock step that has not been logged yet
+};
+
+enum { LEARN_AHEAD_MS = 62000 }; // claim lead time plus one minute of clock skew
+
+void clock_load(struct self *self, const char *key, struct bytes value); // restores a "clock/..." meta row
+// Writes a "clock/..." row to the meta table and returns the write ticket.
+uint64_t clock_store(struct self *self, const char *key, int64_t value_ms);
+
+bool clock_is_trusted(const struct self *self);
+bool clock_is_known(const struct self *self); // true if our clock is trusted or corrected by peers
+// Returns true while peers are being queried to confirm the clock, after startup or a clock step.
+bool clock_is_in_doubt(const struct self *self);
+// Returns true if the clock is trusted but far from all peers, so that it is unclear which side is right.
+bool clock_is_disputed(const struct self *self);
+bool clock_is_sure(const struct self *self); // true if known and not disputed
+// Returns the maximum clock error in ms, rounded up so that it rarely changes, or CLOCK_ERROR_UNKNOWN.
+uint32_t clock_error_ms(const struct self *self);
+
+// Returns the latest plausible timestamp for a record from a peer.
+int64_t clock_horizon_ms(const struct self *self);
+// Returns the time to use for expiry and pruning. It lags behind forward jumps, so that a briefly wrong clock
+// deletes nothing.
+int64_t clock_aging_ms(const struct self *self);
+
+#endif

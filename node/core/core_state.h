@@ -1,0 +1,46 @@
+// core_state.h - the complete state of one node: its modules, ordered from the lowest layer to the highest.
+//
+// Each module has pointers to the lower modules that it uses, and none to higher ones.
+#ifndef NODE_CORE_CORE_STATE_H
+#define NODE_CORE_CORE_STATE_H
+
+#include "node/core/api/api.h"
+#include "node/core/triggers/sources/trigger_sources.h"
+#include "node/core/query/pending_answer.h"
+#include "node/core/groups/concurrency_groups.h"
+#include "node/core/ingest/ingest.h"
+#include "node/core/job/jobs.h"
+#include "node/core/membership/fleet.h"
+#include "node/core/ownership/takeover.h"
+#include "node/core/replication/ledger.h"
+#include "node/core/run/local_runs.h"
+#include "node/core/scheduler/schedule.h"
+#include "node/core/state/self.h"
+#include "node/core/transport/net.h"
+
+struct core {
+    struct self self;
+    struct fleet fleet;
+    struct net net;
+    struct jobs jobs;
+    struct groups groups;
+    struct ledger ledger;
+    struct answers answers;
+    struct causes causes;
+    struct runs runs;
+    struct schedule schedule;
+    struct takeovers takeovers;
+    struct intake intake;
+    struct api api;
+
+    struct frame *early; // owned; run frames that arrived before the database was loaded
+    size_t early_count, early_capacity;
+    bool has_jobs_due;        // more jobs were due than the last step could wake
+    uint64_t housekeeping_ms; // monotonic time of the next maintenance round
+    struct core_round {
+        size_t left_count;  // jobs not yet processed in this round
+        size_t known_count; // due times in memory, summed over the jobs processed so far
+    } round;
+};
+
+#endif

@@ -1,0 +1,331 @@
+#include "node/core/groups/concurrency_groups.h"
+
+#include "crdt/directory_node.h"
+#include "gossip/gossip.h"
+#include "gossip/members.h"
+#include "gossip/rendezvous.h"
+#include "node/core/job/jobs.h"
+#include "node/core/membership/fleet.h"
+#include "node/core/state/self.h"
+#include "node/core/transport/net.h"
+#include "proto/record/definition.h"
+#include "proto/base/sorted.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+void groups_init(struct groups *groups, struct net *net, struct jobs *jobs)
+{
+    *groups = (struct groups){.net = net, .permits = {.jobs = jobs}};
+}
+
+static void close_table(struct groups *groups, size_t at)
+{
+    book_deinit(groups->tables[at]);
+    free(groups->tables[at]);
+    SORTED_REMOVE(groups->tables, groups->count, at);
+}
+
+void groups_forget(struct groups *groups)
+{
+    while (groups->count)
+        close_table(groups, groups->count - 1);
+}
+
+void groups_deinit(struct groups *groups)
+{
+    groups_forget(groups);
+    permits_deinit(&groups->permits);
+    free(groups->tables);
+    free(groups->view.members);
+    free(groups->view.owners);
+    *groups = (struct groups){0};
+}
+
+// --- membership view ---
+
+static bool is_self(const struct groups *groups, const struct node_id *id)
+{
+    return node_id_equal(id, &groups->net->self->id);
+}
+
+static void add_to_view(const struct groups *groups, const struct directory_node *node,
+                        struct groups_view *view)
+{
+    const struct fleet *fleet = groups->net->fleet;
+    bool is_counted = fleet_is_counted(fleet, &node->id);
+    if (!is_counted && fleet_is_gone(fleet, &node->id))
+        return;
+    *APPEND(view->members, view->member_count, view->member_capacity) = node->id;
+    if (!is_counted)
+        return;
+    struct rendezvous_node *owner = APPEND(view->owners, view->owner_count, view->owner_capacity);
+    *owner = (struct rendezvous_node){.id = node->id, .weight = node->weight};
+    memcpy(owner->salt, node->salt, sizeof owner->salt);
+}
+
+static const struct node_id *find_first(const struct groups_view *view, const char *group)
+{
+    const struct hash key = hash_tagged("katydid-group-1", bytes_of_text(group));
+    struct rendezvous_place first = {0};
+    for (size_t i = 0; i < view->owner_count; i++) {
+        const struct rendezvous_place place = rendezvous_draw(&key, &view->owners[i]);
+        if (!first.id || rendezvous_compare(&place, &first) < 0)
+            first = place;
+    }
+    return first.id;
+}
+
+static bool is_first(const struct groups *groups, const char *group, const struct node_id *id)
+{
+    const struct node_id *first = find_first(&groups->view, group);
+    return first && node_id_equal(first, id);
+}
+
+static bool is_same_array(const void *a, size_t a_count, const void *b, size_t b_count, size_t size)
+{
+    return a_count == b_count && (!a_count || memcmp(a, b, a_count * size) == 0);
+}
+
+// Applies a membership change. A permit table is closed as soon as another node ranks first, which guarantees
+// that it is closed before we reply to that node.
+static void view_changed(struct groups *groups)
+{
+    for (size_t i = groups->count; i-- > 0;) {
+        struct book *book = groups->tables[i];
+        if (!is_first(groups, book->group, &groups->net->self->id)) {
+            close_table(groups, i);
+            continue;
+        }
+        book_set_members(book, groups->view.members, groups->view.member_count);
+        groups->check_ms = book->check_ms = 0;
+    }
+    for (size_t i = 0; i < groups->permits.count; i++) {
+        struct permits_group *group = groups->permits.groups[i];
+        if (!is_first(groups, group->name, &group->owner))
+            groups->permits.send_ms = group->send_ms = 0;
+    }
+}
+
+static void update_view(struct groups *groups)
+{
+    const struct self *self = groups->net->self;
+    struct groups_view old = groups->view;
+    struct groups_view view = {.change_count = gossip_members(groups->net->fleet->gossip)->change_count,
+                               .directory_generation = self->directory.generation,
+                               .until_ms = self->now_ms + GROUPS_VIEW_MS};
+    if (old.change_count == view.change_count && old.directory_generation == view.directory_generation &&
+        self->now_ms < old.until_ms && (old.member_count == 0) == fleet_is_out(groups->net->fleet))
+        return;
+    for (const struct directory_node *node = NULL;
+         !fleet_is_out(groups->net->fleet) && (node = directory_next(&self->directory, node));)
+        add_to_view(groups, node, &view);
+    groups->view = view;
+    if (!is_same_array(old.members, old.member_count, view.members, view.member_count, sizeof *old.members) ||
+        !is_same_array(old.owners, old.owner_count, view.owners, view.owner_count, sizeof *old.owners))
+        view_changed(groups);
+    free(old.members);
+    free(old.owners);
+}
+
+const struct node_id *groups_find_owner(struct groups *groups, const char *group)
+{
+    update_view(groups);
+    return find_first(&groups->view, group);
+}
+
+// --- messages ---
+
+static void send_list(struct groups *groups, const struct node_id *to, enum message_type type,
+                      const struct permit_list *list)
+{
+    CLEANUP(buffer_deinit) struct buffer body = {0};
+    permit_list_encode(list, &body);
+    (void)links_send(groups->net, to, type, buffer_view(&body)); // lost lists are sent again later
+}
+
+static int compare_table(const void *element, const void *group)
+{
+    struct book *const *book = element;
+    return strcmp((*book)->group, group);
+}
+
+// Returns true if the list has a waiting request for a job that belongs to the group according to our job
+// table.
+static bool is_wanted(const struct groups *groups, const struct permit_list *list)
+{
+    const struct jobs *jobs = groups->permits.jobs;
+    char name[NAME_JOB_ROOM];
+    for (size_t i = 0; i < list->count; i++) {
+        const struct job *job = list->items[i].is_held ? NULL : jobs_find(jobs, list->items[i].job);
+        const struct definition *definition = job && job->row ? jobs_definition(jobs, job) : NULL;
+        if (!definition || !definition->group.limit)
+            continue;
+        name_join_job(definition->namespace_name, definition->group.name, name);
+        if (strcmp(name, list->group) == 0)
+            return true;
+    }
+    return false;
+}
+
+// Returns the group's permit table, opening one if this node is the owner and a run is waiting; otherwise
+// NULL.
+static struct book *find_table(struct groups *groups, const struct permit_list *list)
+{
+    struct self *self = groups->net->self;
+    size_t at;
+    if (sorted_find(SORTED(groups->tables, groups->count, compare_table), list->group, &at))
+        return groups->tables[at];
+    if (!is_first(groups, list->group, &self->id) || !is_wanted(groups, list))
+        return NULL;
+    struct book *book = base_alloc(1, sizeof *book);
+    memcpy(book->group, list->group, sizeof book->group);
+    book->query = random_u64(&self->random);
+    book->used_ms = self->now_ms;
+    book_set_members(book, groups->view.members, groups->view.member_count);
+    *SORTED_INSERT(groups->tables, groups->count, groups->capacity, at) = book;
+    return book;
+}
+
+// Closes a link that was opened only for a query. A node can keep a few dozen links but may query thousands
+// of peers.
+static void close_query_link(struct groups *groups, struct book_row *row)
+{
+    struct link *link = links_find_node(groups->net, &row->node);
+    row->opened_link = false;
+    if (link && !link->is_accepted && !row->count && groups->net->links.count > GROUPS_LINK_COUNT)
+        links_close(groups->net, link);
+}
+
+static void on_member_list(struct groups *groups, const struct node_id *from, const struct permit_list *list)
+{
+    struct book *book = find_table(groups, list);
+    struct book_row *row = book ? book_find(book, from) : NULL;
+    if (!row)
+        return;
+    book_receive(row, list, groups->net->self->now_ms);
+    groups->check_ms = book->check_ms = 0;
+    if (row->opened_link && !row->query)
+        close_query_link(groups, row);
+}
+
+static void send_to_owner(struct groups *groups, const struct node_id *owner, const char *group,
+                          uint64_t query)
+{
+    CLEANUP(permit_list_deinit) struct permit_list list = permits_list(&groups->permits, group, query);
+    if (is_self(groups, owner))
+        on_member_list(groups, owner, &list);
+    else
+        send_list(groups, owner, MESSAGE_PERMITS, &list);
+}
+
+static void on_owner_list(struct groups *groups, const struct node_id *from, const struct permit_list *list)
+{
+    if (!is_first(groups, list->group, from))
+        return;
+    permits_receive(&groups->permits, list);
+    if (list->challenge)
+        send_to_owner(groups, from, list->group, list->challenge);
+}
+
+// Messages are ignored until this node is ready, because it does not yet know which runs hold permits.
+bool groups_received(struct groups *groups, const struct node_id *from, enum message_type type,
+                     struct bytes body)
+{
+    struct permit_list list;
+    if (permit_list_decode(body, &list))
+        return false;
+    if (groups->net->self->is_ready) {
+        update_view(groups);
+        (type == MESSAGE_PERMITS ? on_member_list : on_owner_list)(groups, from, &list);
+    }
+    permit_list_deinit(&list);
+    return true;
+}
+
+// --- timers ---
+
+static void send_to_member(struct groups *groups, const struct book *book, struct book_row *row)
+{
+    CLEANUP(permit_list_deinit) struct permit_list list = book_reply(book, row);
+    row->must_send = false;
+    if (is_self(groups, &row->node)) {
+        on_owner_list(groups, &row->node, &list);
+    } else {
+        row->opened_link |= row->query && !links_find_node(groups->net, &row->node);
+        if (row->query && row->tries >= LINKS_DETOUR_TRIES) // the direct route may be broken
+            links_try_detour(groups->net, &row->node);
+        send_list(groups, &row->node, MESSAGE_PERMITTED, &list);
+    }
+}
+
+// Runs book_decide() and sends the changed rows. Our own row goes last, because its reply modifies the table.
+static void process_table(struct groups *groups, struct book *book)
+{
+    struct book_row *own = book_find(book, &groups->net->self->id);
+    uint64_t next_ms = book_decide(book, GROUPS_OPEN_MAX, groups->net->self->now_ms);
+    book->check_ms = MIN_OF(next_ms, book->used_ms + GROUPS_IDLE_MS);
+    for (size_t i = 0; i < book->count; i++)
+        if (book->rows[i].must_send && &book->rows[i] != own)
+            send_to_member(groups, book, &book->rows[i]);
+    if (own->must_send)
+        send_to_member(groups, book, own);
+}
+
+static void process_tables(struct groups *groups, uint64_t now_ms)
+{
+    groups->check_ms = UINT64_MAX;
+    for (size_t i = groups->count; i-- > 0;) {
+        struct book *book = groups->tables[i];
+        if (book->check_ms <= now_ms)
+            process_table(groups, book);
+        if (book->used_ms + GROUPS_IDLE_MS <= now_ms)
+            close_table(groups, i);
+        else
+            groups->check_ms = MIN_OF(groups->check_ms, book->check_ms);
+    }
+}
+
+static void send_to_owners(struct groups *groups, uint64_t now_ms)
+{
+    struct permits *permits = &groups->permits;
+    permits->send_ms = UINT64_MAX;
+    for (size_t i = permits->count; i-- > 0;) {
+        struct permits_group *group = permits->groups[i];
+        if (group->send_ms > now_ms) {
+            permits->send_ms = MIN_OF(permits->send_ms, group->send_ms);
+            continue;
+        }
+        const struct node_id *first = find_first(&groups->view, group->name);
+        // No owner, so the list is ignored
+        const struct node_id owner = first ? *first : groups->net->self->id;
+        if (!node_id_equal(&owner, &group->owner))
+            group->silent_ms = 0;
+        group->owner = owner;
+        if (permits_is_unanswered(group, now_ms) &&
+            !is_self(groups, &owner)) // the direct route may be broken
+            links_try_detour(groups->net, &owner);
+        send_to_owner(groups, &owner, group->name, 0);
+    }
+}
+
+void groups_tick(struct groups *groups)
+{
+    uint64_t now_ms = groups->net->self->now_ms;
+    if (!groups->count && !groups->permits.count)
+        return;
+    update_view(groups);
+    permits_sweep(&groups->permits);
+    if (groups->permits.send_ms <= now_ms)
+        send_to_owners(groups, now_ms);
+    if (groups->check_ms <= now_ms)
+        process_tables(groups, now_ms);
+}
+
+uint64_t groups_deadline_ms(const struct groups *groups)
+{
+    uint64_t tell_ms = groups->permits.count ? groups->permits.send_ms : UINT64_MAX;
+    uint64_t look_ms = groups->count ? groups->check_ms : UINT64_MAX;
+    uint64_t at_ms = groups->permits.jobs->queue.left ? 0 : MIN_OF(tell_ms, look_ms);
+    return MAX_OF(at_ms, groups->net->self->now_ms);
+}

@@ -1,0 +1,255 @@
+#include "node/core/groups/permit_table.h"
+
+#include "proto/base/sorted.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+void book_deinit(struct book *book)
+{
+    for (size_t i = 0; i < book->count; i++)
+        free(book->rows[i].entries);
+    free(book->rows);
+    book->rows = NULL;
+    book->count = 0;
+}
+
+struct book_row *book_find(const struct book *book, const struct node_id *node)
+{
+    size_t at;
+    return sorted_find(SORTED(book->rows, book->count, sorted_by_node), node, &at) ? &book->rows[at] : NULL;
+}
+
+void book_set_members(struct book *book, const struct node_id *ids, size_t count)
+{
+    struct book_row *rows = base_alloc(count + 1, sizeof *rows);
+    for (size_t i = 0; i < count; i++) {
+        struct book_row *row = book_find(book, &ids[i]);
+        rows[i] = row ? *row : (struct book_row){.node = ids[i]};
+        if (row)
+            row->entries = NULL;
+    }
+    book_deinit(book);
+    book->rows = rows;
+    book->count = count;
+}
+
+// --- lists from nodes ---
+
+// Replaces a row's entries with `list`. A granted permit stays granted while it is listed, because the node
+// may not have received the grant yet.
+static void replace_entries(struct book_row *row, const struct permit_list *list, uint64_t now_ms)
+{
+    struct book_entry *entries = list->count ? base_alloc(list->count, sizeof *entries) : NULL;
+    size_t known_count = row->generation == list->generation ? row->count : 0;
+    for (size_t i = 0; i < list->count; i++) {
+        entries[i] = (struct book_entry){.item = list->items[i], .since_ms = now_ms};
+        for (size_t k = 0; k < known_count; k++) {
+            if (row->entries[k].item.id != entries[i].item.id)
+                continue;
+            entries[i].item.is_held |= row->entries[k].item.is_held;
+            entries[i].since_ms = row->entries[k].since_ms;
+            break;
+        }
+    }
+    free(row->entries);
+    row->entries = entries;
+    row->count = list->count;
+    row->generation = list->generation;
+    row->serial = list->serial;
+}
+
+// Only a reply to our query can change the row's generation. Generation numbers alone do not show which
+// process is newer, because a disk may have been restored from a backup.
+void book_receive(struct book_row *row, const struct permit_list *list, uint64_t now_ms)
+{
+    bool is_answer = row->query && list->challenge == row->query;
+    bool is_same = !row->generation || row->generation == list->generation;
+    if (is_answer) {
+        row->stage = row->stage == BOOK_UNASKED ? BOOK_YIELDED : BOOK_SYNCED;
+        row->query = 0;
+        row->is_suspect = false;
+    } else if (!is_same) {
+        row->is_suspect = true;
+        return;
+    }
+    if (!is_same || list->serial > row->serial)
+        replace_entries(row, list, now_ms);
+    row->received_ms = now_ms;
+    row->must_send |= list->count > 0;
+}
+
+// --- queries ---
+
+const struct book_row *book_find_awaited(const struct book *book)
+{
+    const struct book_row *awaited = NULL;
+    for (size_t i = 0; i < book->count; i++)
+        if (book->rows[i].stage < (awaited ? awaited->stage : BOOK_SYNCED))
+            awaited = &book->rows[i];
+    return awaited;
+}
+
+static bool has_waiting(const struct book *book)
+{
+    for (size_t i = 0; i < book->count; i++) {
+        if (book->rows[i].is_suspect)
+            return true; // the node's unknown list may contain a waiting request
+        for (size_t k = 0; k < book->rows[i].count; k++)
+            if (!book->rows[i].entries[k].item.is_held)
+                return true;
+    }
+    return false;
+}
+
+// Returns when to query the node next, or UINT64_MAX for never. `surveyed` is the stage whose nodes are being
+// queried in this round, or BOOK_SYNCED if no round is in progress.
+static uint64_t query_time_ms(const struct book_row *row, enum book_stage surveyed)
+{
+    if (row->stage != BOOK_SYNCED && row->stage != surveyed)
+        return UINT64_MAX;
+    if (row->query)
+        return row->queried_ms + BOOK_RETRY_MS;
+    if (row->stage != BOOK_SYNCED || row->is_suspect)
+        return 0;
+    // Its final, empty list may have been lost
+    return row->count ? row->received_ms + BOOK_SILENT_MS : UINT64_MAX;
+}
+
+static void start_query(struct book *book, struct book_row *row, uint64_t now_ms)
+{
+    row->tries = row->query ? (uint8_t)MIN_OF(row->tries + 1, UINT8_MAX) : 0;
+    while (!row->query)
+        row->query = ++book->query;
+    row->queried_ms = now_ms;
+    row->must_send = true;
+}
+
+static uint64_t start_queries(struct book *book, size_t open_max, uint64_t now_ms)
+{
+    const struct book_row *awaited = has_waiting(book) ? book_find_awaited(book) : NULL;
+    enum book_stage surveyed = awaited ? awaited->stage : BOOK_SYNCED;
+    uint64_t next_ms = UINT64_MAX;
+    size_t open_count = 0;
+    for (size_t i = 0; i < book->count; i++)
+        open_count += book->rows[i].query && query_time_ms(&book->rows[i], surveyed) != UINT64_MAX;
+    for (size_t i = 0; i < book->count; i++) {
+        struct book_row *row = &book->rows[i];
+        if (!row->query && open_count >= open_max)
+            continue;
+        if (query_time_ms(row, surveyed) <= now_ms) {
+            open_count += !row->query;
+            start_query(book, row, now_ms);
+        }
+        next_ms = MIN_OF(next_ms, query_time_ms(row, surveyed));
+    }
+    return next_ms;
+}
+
+// --- permits ---
+
+struct place {
+    struct book_row *page;
+    struct book_entry *line;
+};
+
+int book_compare(const struct permit_list_item *a, const struct permit_list_item *b)
+{
+    if (a->is_held != b->is_held)
+        return a->is_held ? -1 : 1;
+    if (a->priority != b->priority)
+        return a->priority > b->priority ? -1 : 1;
+    if (a->due_ms != b->due_ms)
+        return a->due_ms < b->due_ms ? -1 : 1;
+    return strcmp(a->job, b->job);
+}
+
+// Sorts by scope, then service order. Ties are broken by node id, then by position in the node's list.
+static int compare_places(const void *left, const void *right)
+{
+    const struct place *a = left, *b = right;
+    if (a->line->item.scope != b->line->item.scope)
+        return a->line->item.scope < b->line->item.scope ? -1 : 1;
+    int order = book_compare(&a->line->item, &b->line->item);
+    if (order || a->page != b->page)
+        return order ? order : a->page < b->page ? -1 : 1;
+    return (a->line > b->line) - (a->line < b->line);
+}
+
+static uint64_t gathered_ms(const struct place *places, size_t count)
+{
+    uint64_t at_ms = UINT64_MAX;
+    for (size_t i = 0; i < count; i++)
+        if (!places[i].line->item.is_held)
+            at_ms = MIN_OF(at_ms, places[i].line->since_ms + BOOK_GATHER_MS);
+    return at_ms;
+}
+
+// Grants permits within one scope. `places` must be sorted in service order.
+static void grant_scope(const struct place *places, size_t count, bool may_grant)
+{
+    size_t held_count = 0, limit = SIZE_MAX;
+    for (; held_count < count; held_count++) {
+        struct permit_list_item *item = &places[held_count].line->item;
+        limit = MIN_OF(limit, item->limit);
+        if (!item->is_held && (!may_grant || held_count >= limit))
+            break;
+        places[held_count].page->must_send |= !item->is_held;
+        item->is_held = true;
+    }
+    for (size_t i = held_count; i < count; i++) {
+        places[i].line->held_count = (uint16_t)MIN_OF(held_count, (size_t)UINT16_MAX);
+        places[i].line->holder = held_count ? places[held_count - 1].line : NULL;
+    }
+}
+
+static uint64_t grant_all(struct book *book, uint64_t now_ms)
+{
+    struct place *places = NULL;
+    size_t count = 0, capacity = 0;
+    uint64_t next_ms = UINT64_MAX;
+    bool is_synced = !book_find_awaited(book);
+    for (size_t i = 0; i < book->count; i++)
+        for (size_t k = 0; k < book->rows[i].count; k++)
+            *APPEND(places, count, capacity) = (struct place){&book->rows[i], &book->rows[i].entries[k]};
+    if (!count)
+        return next_ms;
+    book->used_ms = now_ms;
+    qsort(places, count, sizeof *places, compare_places);
+    for (size_t first = 0, end = 0; first < count; first = end) {
+        while (end < count && places[end].line->item.scope == places[first].line->item.scope)
+            end++;
+        uint64_t at_ms = gathered_ms(places + first, end - first);
+        grant_scope(places + first, end - first, is_synced && at_ms <= now_ms);
+        if (at_ms > now_ms)
+            next_ms = MIN_OF(next_ms, at_ms);
+    }
+    free(places);
+    return next_ms;
+}
+
+uint64_t book_decide(struct book *book, size_t open_max, uint64_t now_ms)
+{
+    uint64_t ask_ms = start_queries(book, open_max, now_ms), grant_ms = grant_all(book, now_ms);
+    return MIN_OF(ask_ms, grant_ms);
+}
+
+struct permit_list book_reply(const struct book *book, const struct book_row *row)
+{
+    const struct book_row *awaited = row->count ? book_find_awaited(book) : NULL;
+    struct permit_list list = {.generation = row->generation,
+                               .serial = row->serial,
+                               .challenge = row->query,
+                               .awaited = awaited ? awaited->node : (struct node_id){{0}},
+                               .items = base_alloc(row->count + 1, sizeof *list.items),
+                               .count = row->count};
+    memcpy(list.group, book->group, sizeof list.group);
+    for (size_t i = 0; i < row->count; i++) {
+        const struct book_entry *line = &row->entries[i];
+        list.items[i] = line->item;
+        list.items[i].held_count = line->item.is_held ? 0 : line->held_count;
+        if (list.items[i].held_count)
+            memcpy(list.items[i].job, line->holder->item.job, sizeof list.items[i].job);
+    }
+    return list;
+}

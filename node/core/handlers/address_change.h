@@ -1,0 +1,18 @@
+// address_change.h - reacts to address changes of this node or a peer (transport/discovery.h).
+#ifndef NODE_CORE_HANDLERS_ADDRESS_CHANGE_H
+#define NODE_CORE_HANDLERS_ADDRESS_CHANGE_H
+
+#include "proto/base/bytes.h"
+
+struct address;
+struct core;
+
+// Handles a discovery beacon; drops it if it cannot be decrypted. A known sender gets a session request,
+// which authenticates it and gives it this node's address. An unknown sender gets a beacon in return. A
+// beacon with this node's own key comes from a clone or is an echo (clone_detection.h).
+void discovery_on_beacon(struct core *core, const struct address *from, struct bytes packet);
+// Handles a change of this node's addresses: closes all links if an old address is gone, and announces the
+// new addresses.
+void discovery_moved(struct core *core, const struct address *addresses, size_t count);
+
+#endif

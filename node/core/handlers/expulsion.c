@@ -1,0 +1,85 @@
+#include "node/core/handlers/expulsion.h"
+
+#include "crdt/directory.h"
+#include "crdt/directory_node.h"
+#include "crdt/directory_record.h"
+#include "gossip/gossip.h"
+#include "gossip/members.h"
+#include "node/core/effect.h"
+#include "node/core/job/event_log.h"
+#include "node/core/state/outbox.h"
+#include "node/core/core_state.h"
+#include "node/core/transport/links.h"
+#include "node/core/transport/table_sync.h"
+
+enum { EXPELLED_PROOF_BYTES_MAX = 48 * 1024 };
+
+struct proof {
+    struct bytes items[MESSAGE_LIST_MAX]; // filled from the end
+    size_t count, bytes;
+};
+
+static void add_record(struct proof *proof, struct bytes record)
+{
+    if (proof->count == MESSAGE_LIST_MAX || proof->bytes + record.size + 4 > EXPELLED_PROOF_BYTES_MAX)
+        return;
+    proof->items[MESSAGE_LIST_MAX - ++proof->count] = record;
+    proof->bytes += record.size + 4;
+}
+
+// Encodes the node's expulsion records and the newest authority log entries, in case the node does not know
+// the signing operator yet.
+static struct buffer build_proof(const struct core *core, const struct directory_node *node)
+{
+    struct proof proof = {0};
+    struct buffer body = {0};
+    for (const struct directory_record *record = node->records; record; record = record->next)
+        if (record->is_expelling)
+            add_record(&proof, directory_record_bytes(record));
+    for (size_t i = core->self.authority.entry_count; i-- > 0;)
+        add_record(&proof, buffer_view(&core->self.authority.entries[i]->envelope));
+    message_list_encode(proof.items + MESSAGE_LIST_MAX - proof.count, proof.count, &body);
+    return body;
+}
+
+void expelled_answer(struct core *core, struct link *link, const struct node_id *id)
+{
+    CLEANUP(buffer_deinit) struct buffer body = build_proof(core, directory_find(&core->self.directory, id));
+    (void)!stream_send(&link->stream, MESSAGE_RECORDS, buffer_view(&body));
+    link->is_closing = true;
+}
+
+static void expel_peer(struct core *core, const struct directory_node *node)
+{
+    if (links_is_open(&core->net, &node->id)) {
+        CLEANUP(buffer_deinit) struct buffer body = build_proof(core, node);
+        links_send(&core->net, &node->id, MESSAGE_RECORDS, buffer_view(&body));
+    }
+    story_add(&core->self, NULL, NULL, REASON_LOG_NODE_EXPELLED, node->name);
+    gossip_expel(core->fleet.gossip, &node->id);
+    fleet_write_member(&core->fleet, &node->id, EFFECT_WRITE_MUST, (struct bytes){0});
+    sync_forget(&core->net, &node->id);
+}
+
+static void expel_self(struct core *core)
+{
+    core->self.is_expelled = true;
+    outbox_notice(&core->self.outbox, EFFECT_ERROR,
+                  "this node was expelled from the fleet and will start no more runs");
+    story_add(&core->self, NULL, NULL, REASON_LOG_EXPELLED);
+    takeover_drop_all(&core->takeovers);
+}
+
+void expelled_follow(struct core *core)
+{
+    directory_resolve_names(&core->self.directory);
+    for (const struct directory_node *node = NULL; (node = directory_next(&core->self.directory, node));) {
+        const struct members_node *member = gossip_find(core->fleet.gossip, &node->id);
+        if (node->is_revoked && member && !node_id_equal(&node->id, &core->self.id) &&
+            member->state != MEMBERS_LEFT)
+            expel_peer(core, node);
+    }
+    takeover_recheck(&core->takeovers);
+    if (!core->self.is_expelled && fleet_is_expelled(&core->fleet, &core->self.id))
+        expel_self(core);
+}

@@ -1,0 +1,118 @@
+#include "node/core/handlers/housekeeping.h"
+
+#include "crdt/table.h"
+#include "crdt/table_job.h"
+#include "node/core/triggers/sources/member_events.h"
+#include "node/core/triggers/sources/custom_events.h"
+#include "node/core/clone/clone_detection.h"
+#include "node/core/ingest/job_compile.h"
+#include "node/core/ingest/retired_schedules.h"
+#include "node/ledger/attempts.h"
+#include "node/core/replication/anti_entropy.h"
+#include "node/core/replication/ledger_writer.h"
+#include "node/core/replication/provisional_results.h"
+#include "node/core/replication/replication.h"
+#include "node/core/replication/retention.h"
+#include "node/core/scheduler/blackout_skip.h"
+#include "node/core/scheduler/suspension.h"
+#include "node/core/scheduler/fanout.h"
+#include "node/core/clock/clock_trust.h"
+#include "node/core/core_state.h"
+#include "node/core/transport/links.h"
+#include "node/core/alerts/health_report.h"
+#include "node/core/triggers/manual_runs.h"
+#include "node/core/triggers/triggers.h"
+
+enum {
+    INTERVAL_MS = 1000,
+    STEP_JOB_COUNT = 1024,         // jobs processed in one step; this takes about 1 ms
+    SETTLED_KEEP_MS = 600 * 1000,  // settled occurrences stay in memory this long
+    SETTLED_KEEP_COUNT = 64,       // number of newest occurrences per job that stay regardless of age
+    CURSOR_WRITE_MS = 1800 * 1000, // a cursor is written to disk once it has moved this far
+};
+
+static void write_cursors(struct core *core, struct job *job)
+{
+    for (size_t i = 0; i < job->trigger_count && job->row; i++) {
+        struct trigger_state *slot = &job->triggers[i];
+        if (slot->cursor.decided_ms - slot->cursor.written_ms < CURSOR_WRITE_MS)
+            continue;
+        const struct ledger_cursor cursor =
+            jobs_cursor(&core->jobs, job, slot->trigger, slot->cursor.decided_ms);
+        ledger_writer_cursor(&core->ledger, &cursor);
+        cursor_mark_written(&slot->cursor);
+    }
+}
+
+static void maintain_job(struct core *core, struct job *job)
+{
+    takeover_tick_job(&core->takeovers, job);
+    bulletin_tick_job(&core->schedule, job);
+    triggers_scan(&core->schedule, job);
+    known_evict(&job->attempts, core->self.wall_ms - SETTLED_KEEP_MS, SETTLED_KEEP_COUNT);
+    core->round.known_count += job->attempts.count;
+    write_cursors(core, job);
+    stall_tick(&core->schedule, job);
+    schedule_expire(&core->schedule, job);
+    whole_advance(&core->schedule, job);
+    schedule_send_definition(&core->schedule, job);
+    barred_tick(&core->schedule, job);
+    jobs_tick(&core->intake, job);
+    struct table_job *row = job->spec.is_paused ? jobs_row(&core->jobs, job->name) : NULL;
+    if (row && !table_job_is_paused(row, core->self.wall_ms))
+        jobs_update(&core->intake, row);
+}
+
+// Processes the next batch of this round's jobs. Thousands of jobs in one step would delay all other events.
+static void maintain_jobs(struct core *core)
+{
+    size_t left = MIN_OF(core->round.left_count, core->jobs.count);
+    size_t end = left > STEP_JOB_COUNT ? left - STEP_JOB_COUNT : 0;
+    while (left > end)
+        maintain_job(core, core->jobs.items[--left]);
+    core->round.left_count = left;
+    bulletin_send(&core->schedule);
+    if (!left)
+        core->jobs.known_count = core->round.known_count;
+}
+
+static void prune(struct core *core)
+{
+    table_prune(&core->self.table, clock_aging_ms(&core->self));
+    intake_apply_changes(&core->intake);
+}
+
+static void start_round(struct core *core)
+{
+    core->housekeeping_ms = core->self.now_ms + INTERVAL_MS;
+    takeover_tick(&core->takeovers);
+    links_tick(&core->net);
+    replication_tick(&core->ledger);
+    anti_entropy_tick(&core->ledger);
+    emissions_tick(&core->causes);
+    comings_tick(&core->causes);
+    triggers_finish_boot(&core->schedule);
+    bulletin_tick(&core->schedule);
+    provisional_tick(&core->ledger);
+    twin_tick(core);
+    past_tick(&core->intake);
+    orders_tick(&core->schedule);
+    dispatch_tick(&core->schedule);
+    handover_offer(&core->schedule);
+    core->round = (struct core_round){.left_count = core->jobs.count};
+    maintain_jobs(core);
+    if (core->self.now_ms / INTERVAL_MS % 60 == 0) {
+        retention_tick(&core->ledger);
+        prune(core);
+    }
+}
+
+void housekeeping_tick(struct core *core)
+{
+    if (core->self.now_ms >= core->housekeeping_ms)
+        start_round(core);
+    else if (core->round.left_count && !core->self.effort.is_brief)
+        maintain_jobs(core);
+    else if (core->self.table.pruning && !core->self.effort.is_brief)
+        prune(core);
+}

@@ -1,0 +1,37 @@
+#include "node/core/handlers/link_loss.h"
+
+#include "node/core/query/peer_reply.h"
+#include "node/core/core_state.h"
+#include "node/core/transport/links.h"
+
+void links_closed(struct core *core, uint64_t id)
+{
+    struct link *link = links_find(&core->net, id);
+    if (!link)
+        return;
+    struct node_id node = link->node;
+    links_forget(&core->net, link);
+    if (!node_id_is_zero(&node) && !links_find_node(&core->net, &node)) // no other link to that node remains
+        told_disconnected(&core->api, &node);
+}
+
+void links_drop(struct core *core, const struct node_id *node)
+{
+    for (size_t i = core->net.links.count; i-- > 0;)
+        if (node_id_equal(&core->net.links.items[i]->node, node) ||
+            node_id_equal(&core->net.links.items[i]->via, node))
+            links_close(&core->net, core->net.links.items[i]);
+    told_disconnected(&core->api, node);
+}
+
+void links_drop_all(struct core *core)
+{
+    while (core->net.links.count) {
+        struct link *link = core->net.links.items[core->net.links.count - 1];
+        const struct node_id node = link->node;
+        if (node_id_is_zero(&node))
+            links_close(&core->net, link);
+        else
+            links_drop(core, &node);
+    }
+}

@@ -1,0 +1,276 @@
+#include "node/core/handlers/membership_change.h"
+
+#include "crdt/authority_log.h"
+#include "crdt/directory.h"
+#include "crdt/event_set.h"
+#include "crdt/table.h"
+#include "gossip/gossip.h"
+#include "gossip/members.h"
+#include "gossip/random.h"
+#include "gossip/rumor_queue.h"
+#include "node/core/triggers/sources/member_events.h"
+#include "node/core/effect.h"
+#include "node/core/event.h"
+#include "node/core/handlers/expulsion.h"
+#include "node/core/handlers/link_loss.h"
+#include "node/core/clone/clone_detection.h"
+#include "node/core/job/owner.h"
+#include "node/core/ownership/owner_update.h"
+#include "node/core/replication/anti_entropy.h"
+#include "node/core/core_state.h"
+#include "node/core/transport/discovery.h"
+#include "node/core/transport/links.h"
+#include "node/core/transport/peers.h"
+#include "node/core/transport/table_sync.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+void fleet_boot(struct core *core, const struct event_boot *boot)
+{
+    struct fleet *fleet = &core->fleet;
+    peers_init(&core->net, boot->datagram_secret);
+    fleet->seed_count = MIN_OF(boot->seed_count, COUNT_OF(fleet->seeds));
+    for (size_t i = 0; i < fleet->seed_count; i++)
+        fleet->seeds[i] = boot->seeds[i];
+    fleet->returned_ms = core->self.now_ms;
+    fleet->recheck_ms = UINT64_MAX;
+}
+
+void fleet_deinit(struct fleet *fleet)
+{
+    for (size_t i = 0; i < fleet->stored_count; i++)
+        buffer_deinit(&fleet->stored[i]);
+    free(fleet->stored);
+    if (fleet->gossip)
+        gossip_free(fleet->gossip);
+    *fleet = (struct fleet){0};
+}
+
+static void update_digests(struct core *core)
+{
+    struct fleet *fleet = &core->fleet;
+    if (fleet->table_generation == core->self.table.generation &&
+        fleet->directory_generation == core->self.directory.generation &&
+        fleet->event_generation == core->self.events.generation)
+        return;
+    fleet->table_generation = core->self.table.generation;
+    fleet->directory_generation = core->self.directory.generation;
+    fleet->event_generation = core->self.events.generation;
+    const struct hash parts[] = {table_fingerprint(&core->self.table),
+                                 directory_fingerprint(&core->self.directory),
+                                 event_set_fingerprint(&core->self.events)};
+    struct hash both = hash_tagged("katydid-both-1", bytes_of(parts, sizeof parts));
+    struct packet_fingerprint fingerprint;
+    memcpy(fingerprint.b, both.b, sizeof fingerprint.b);
+    gossip_set_table(fleet->gossip, &fingerprint);
+    struct hash summary = authority_log_summary(&core->self.authority);
+    gossip_set_authority(fleet->gossip, authority_log_get_head(&core->self.authority).number, &summary);
+}
+
+void fleet_advance(struct core *core, uint64_t gap_ms)
+{
+    struct fleet *fleet = &core->fleet;
+    // An expelled node or passive clone does not gossip. If it becomes active again, it behaves as if it had
+    // been offline.
+    if (fleet->gossip && !fleet_is_out(&core->fleet))
+        gossip_advance(fleet->gossip, core->self.now_ms, core->self.clock.system_ms, gap_ms);
+    peers_advance(&core->net);
+    if (gap_ms > GOSSIP_GAP_MS)
+        fleet->returned_ms = core->self.now_ms;
+}
+
+static void sign_alive(struct core *core, uint64_t incarnation)
+{
+    struct buffer body = {0}, envelope = {0};
+    const struct member_alive alive = fleet_describe_self(&core->fleet, incarnation);
+    member_alive_encode(&alive, &body);
+    const struct gossip_record record = fleet_sign(&core->fleet, ENVELOPE_ALIVE, &body, &envelope);
+    (void)gossip_add_alive(core->fleet.gossip, &record, &alive);
+    twin_on_signed(core, record.envelope);
+    buffer_deinit(&envelope);
+}
+
+static void sign_suspicion(struct core *core, const struct member_suspicion *suspicion)
+{
+    struct buffer body = {0}, envelope = {0};
+    member_suspicion_encode(suspicion, &body);
+    const struct gossip_record record = fleet_sign(&core->fleet, ENVELOPE_SUSPICION, &body, &envelope);
+    (void)gossip_add_suspicion(core->fleet.gossip, &record, suspicion);
+    buffer_deinit(&envelope);
+}
+
+static void apply_directory(struct core *core)
+{
+    if (!peers_update(&core->net))
+        return;
+    core->fleet.has_changed = true;
+    gossip_set_admitted(core->fleet.gossip, core->net.peers.count + 1);
+    expelled_follow(core);
+}
+
+void fleet_loaded(struct core *core)
+{
+    struct fleet *fleet = &core->fleet;
+    struct gossip_options options = {
+        .self = core->self.id, .now_ms = core->self.now_ms, .wall_ms = core->self.clock.system_ms};
+    random_fill(&core->self.random, options.seed, sizeof options.seed);
+    fleet->gossip = gossip_new(&options);
+    for (size_t i = 0; i < fleet->seed_count; i++)
+        gossip_add_seed(fleet->gossip, &fleet->seeds[i]);
+    for (size_t i = 0; i < fleet->stored_count; i++) {
+        sync_member_record(&core->net, buffer_view(&fleet->stored[i]), NULL, GOSSIP_NOT_VOUCHED);
+        buffer_deinit(&fleet->stored[i]);
+    }
+    fleet->stored_count = 0;
+    apply_directory(core);
+    update_digests(core);
+    discovery_start(&core->net);
+}
+
+static void deliver(struct core *core, const struct gossip_output *output)
+{
+    CLEANUP(buffer_deinit)
+    struct buffer data = {0}; // copied, because processing calls into gossip and invalidates output->data
+    buffer_add(&data, output->data.data, output->data.size);
+    if (output->class < RUMOR_NEWS) {
+        struct gossip_record record = {.from = output->node, .vouched_ms = output->vouched_ms};
+        if (!fleet_add_record(&core->fleet, buffer_view(&data), &record))
+            sync_wait(&core->net, &output->node, buffer_view(&data));
+    } else if (output->class == FLEET_CLASS_RECORD) {
+        intake_peer_record(&core->intake, &output->node, buffer_view(&data));
+    } else if (output->class == FLEET_CLASS_ID && data.size == HASH_SIZE) {
+        sync_announced(&core->net, &output->node, (const struct hash *)data.data);
+    }
+}
+
+// Persists a member's record so that its addresses, or its departure, are known after a restart. Writes once
+// per boot of the member, on an address change, and when it leaves.
+static void persist_member(struct core *core, struct peers_peer *peer, const struct members_node *member)
+{
+    bool has_left = member->state == MEMBERS_LEFT;
+    struct address first = member->address_count ? member->addresses[0] : (struct address){0};
+    if (!member->record.size || (!member->address_count && !has_left) ||
+        (peer->stored_generation == member->generation && peer->stored_left == has_left &&
+         address_equal(&peer->stored_address, &first)))
+        return;
+    // Must survive a full disk, or the member would be forgotten
+    bool is_must = has_left || !peer->stored_generation;
+    peer->stored_generation = member->generation;
+    peer->stored_address = first;
+    peer->stored_left = has_left;
+    fleet_write_member(&core->fleet, &member->id, is_must ? EFFECT_WRITE_MUST : EFFECT_WRITE_MAY,
+                       buffer_view(&member->record));
+}
+
+// Handles a change in a member's state. A node that returns may hold newer promises, so all owned jobs are
+// taken over again (rule 6).
+static void member_changed(struct core *core, const struct node_id *id)
+{
+    const struct members_node *member = gossip_find(core->fleet.gossip, id);
+    struct peers_peer *peer = peers_find(&core->net.peers, id);
+    bool is_counted = member && members_is_counted(member);
+    core->fleet.has_changed = true;
+    comings_on_change(&core->causes, id);
+    if (peer && member)
+        persist_member(core, peer, member);
+    if (peer && member && peer->seen_moves != member->moves) {
+        peer->seen_moves = member->moves;
+        links_drop(core, id); // a link to the old address would take long to time out
+    }
+    if (peer && peer->could_store != fleet_can_store(&core->fleet, id)) {
+        peer->could_store = !peer->could_store;
+        anti_entropy_changed(&core->ledger, id);
+    }
+    bool has_restarted = peer && is_counted && peer->seen_generation != member->generation;
+    if (has_restarted) { // a restart counts even if the member was never seen dead
+        peer->seen_generation = member->generation;
+        anti_entropy_changed(&core->ledger, id);
+    }
+    if (!peer || (is_counted == peer->was_counted && !has_restarted))
+        return;
+    peer->was_counted = is_counted;
+    if (core->self.storage == EVENT_STORAGE_FULL)
+        fleet_renew(&core->fleet); // with a full disk, eligibility for work depends on which peers are online
+    anti_entropy_changed(&core->ledger, id);
+    if (is_counted) {
+        takeover_repeat_all(&core->takeovers);
+        return;
+    }
+    links_drop(core, id);
+    discovery_lost(&core->net);
+}
+
+static void perform(struct core *core, const struct gossip_output *output)
+{
+    switch (output->kind) {
+    case GOSSIP_SEND:
+        if (output->over_stream)
+            links_send(&core->net, &output->node, MESSAGE_PROBE, output->data);
+        else if (output->is_elsewhere)
+            peers_send_elsewhere(&core->net, &output->node, &output->address, output->data);
+        else
+            peers_send(&core->net, &output->node, &output->address, output->data);
+        return;
+    case GOSSIP_CONTACT:
+        discovery_beacon(&core->net, &output->address);
+        return;
+    case GOSSIP_SIGN_ALIVE:
+        sign_alive(core, output->incarnation);
+        return;
+    case GOSSIP_SIGN_SUSPICION:
+        sign_suspicion(core, &output->suspicion);
+        return;
+    case GOSSIP_DELIVER:
+        deliver(core, output);
+        return;
+    case GOSSIP_CHANGED:
+        member_changed(core, &output->node);
+        return;
+    case GOSSIP_DIFFERS:
+        sync_repair(&core->net, &output->node, output->what);
+        return;
+    case GOSSIP_CLONE:
+        twin_on_record(core, output->data);
+        return;
+    case GOSSIP_SETTLED:
+        core->fleet.is_dirty = true;
+        return;
+    }
+}
+
+void fleet_pump(struct core *core)
+{
+    struct gossip_output output;
+    if (!core->self.is_loaded)
+        return;
+    apply_directory(core);
+    update_digests(core);
+    while (!fleet_is_out(&core->fleet) && gossip_next_output(core->fleet.gossip, &output))
+        perform(core, &output);
+    apply_directory(core);
+    if (core->self.now_ms >= core->fleet.recheck_ms)
+        core->fleet.is_dirty = true;
+    if (core->fleet.has_changed && core->self.now_ms >= core->jobs.owners.next_ms) {
+        core->fleet.is_dirty |= owner_has_changed(&core->takeovers);
+        core->fleet.has_changed = false;
+    }
+    if (core->fleet.is_dirty && core->self.is_ready) {
+        core->fleet.is_dirty = false;
+        owner_all(&core->takeovers);
+        anti_entropy_recheck(&core->ledger);
+    }
+    owner_work(&core->takeovers);
+}
+
+uint64_t fleet_deadline_ms(const struct core *core)
+{
+    if (!core->self.is_loaded)
+        return UINT64_MAX;
+    if (owner_has_work(&core->jobs))
+        return core->self.now_ms;
+    uint64_t gossip_ms = fleet_is_out(&core->fleet) ? UINT64_MAX : gossip_deadline_ms(core->fleet.gossip);
+    uint64_t look_ms = core->fleet.has_changed ? core->jobs.owners.next_ms : UINT64_MAX;
+    gossip_ms = MIN_OF(gossip_ms, peers_deadline_ms(&core->net));
+    return MIN_OF(gossip_ms, MIN_OF(core->fleet.recheck_ms, look_ms));
+}

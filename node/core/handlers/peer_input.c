@@ -1,0 +1,414 @@
+#include "node/core/handlers/peer_input.h"
+
+#include "crdt/directory.h"
+#include "crdt/directory_node.h"
+#include "crdt/directory_record.h"
+#include "crdt/record_queue.h"
+#include "gossip/gossip.h"
+#include "gossip/random.h"
+#include "node/core/api/api.h"
+#include "node/core/query/peer_reply.h"
+#include "node/core/handlers/address_change.h"
+#include "node/core/handlers/expulsion.h"
+#include "node/core/clone/clone_detection.h"
+#include "node/core/query/peer_query.h"
+#include "node/core/join/join_server.h"
+#include "node/core/ingest/ledger_receive.h"
+#include "node/core/ownership/remote_executor.h"
+#include "node/core/replication/anti_entropy.h"
+#include "node/core/replication/replication.h"
+#include "node/core/core_state.h"
+#include "node/core/transport/connection_limit.h"
+#include "node/core/transport/links.h"
+#include "node/core/transport/peers.h"
+#include "node/core/transport/table_sync.h"
+#include "node/core/alerts/health_report.h"
+#include "proto/peer/link_hello.h"
+
+#include <string.h>
+
+// --- datagrams ---
+
+// Records that a peer has decrypted a message from this node, which proves that the fleet knows this node's
+// keys.
+static void note_contact(struct core *core, const struct node_id *node)
+{
+    if (!core->net.peers.is_known)
+        sync_on_first_peer(&core->net, node);
+    core->net.peers.is_known = true;
+}
+
+// Handles a gossip packet that arrived over a link instead of by datagram.
+static void handle_probe(struct core *core, const struct node_id *from, struct bytes packet)
+{
+    if (!core->fleet.gossip || packet.size > LIMIT_DATAGRAM_SIZE_MAX)
+        return;
+    note_contact(core, from);
+    gossip_receive_stream(core->fleet.gossip, from, packet);
+}
+
+void inbox_datagram(struct core *core, const struct address *from, struct bytes packet)
+{
+    struct datagram_received received;
+    struct datagram_nonce nonce;
+    CLEANUP(buffer_deinit) struct buffer out = {0};
+    if (fleet_is_out(&core->fleet))
+        return;
+    core->self.meter.received_bytes[METER_MEMBERSHIP] += packet.size;
+    if (packet.size && packet.data[0] == BEACON_KIND) {
+        discovery_on_beacon(core, from, packet);
+        return;
+    }
+    random_fill(&core->self.random, &nonce, sizeof nonce);
+    if (datagram_receive(&core->net.peers.local, packet, &nonce, &out, &received)) {
+        core->self.rejected++;
+    } else if (received.kind == DATAGRAM_QUESTION) {
+        peers_send_packet(&core->net, from, &out);
+    } else {
+        struct peers_peer *peer = CONTAINER_OF(received.peer, struct peers_peer, datagram);
+        if (received.kind == DATAGRAM_ANSWER)
+            gossip_add_contact(core->fleet.gossip, &peer->datagram.id, from);
+        else
+            gossip_receive(core->fleet.gossip, &peer->datagram.id, from, buffer_view(&out));
+        peers_flush_waiting(&core->net, peer, from);
+        note_contact(core, &peer->datagram.id);
+    }
+}
+
+// --- links relayed through a third node (transport/links.h) ---
+
+static struct link *find_detour(const struct core *core, const struct node_id *via,
+                                const struct message_detour *detour)
+{
+    for (size_t i = 0; i < core->net.links.count; i++) {
+        struct link *link = core->net.links.items[i];
+        if (links_is_detour(link) && link->channel == detour->channel &&
+            link->is_accepted == detour->is_caller && node_id_equal(&link->far, &detour->from) &&
+            node_id_equal(&link->via, via))
+            return link;
+    }
+    return NULL;
+}
+
+static void detour_arrived(struct core *core, const struct node_id *via, const struct message_detour *detour)
+{
+    struct link *link = find_detour(core, via, detour);
+    if (!link && detour->is_caller && links_count_detours(&core->net) < LINKS_DETOUR_COUNT_MAX)
+        link = links_detour(&core->net, &(struct link){.far = detour->from,
+                                                       .via = *via,
+                                                       .channel = detour->channel,
+                                                       .is_accepted = true});
+    if (link)
+        inbox_bytes(core, link->id, detour->bytes);
+}
+
+// Delivers relayed bytes to a local link, or forwards them one hop to a live member. Returns false if the
+// message is malformed or the relay is itself an endpoint.
+static bool handle_detour(struct core *core, const struct node_id *from, struct bytes body)
+{
+    struct message_detour detour;
+    if (message_detour_decode(body, &detour))
+        return false;
+    if (node_id_equal(&detour.to, &core->self.id)) {
+        if (node_id_equal(&detour.from, from) || node_id_equal(&detour.from, &core->self.id))
+            return false; // an endpoint cannot be its own relay
+        detour_arrived(core, from, &detour);
+    } else if (node_id_equal(&detour.from, from) && fleet_is_counted(&core->fleet, &detour.to)) {
+        (void)links_send_direct(&core->net, &detour.to, MESSAGE_DETOUR, body);
+    }
+    return true;
+}
+
+// --- messages ---
+
+// Returns true for the message types used to sync data between this node and its clone (clone_detection.h).
+static bool is_for_twin(uint8_t type)
+{
+    static const uint8_t types[] = {MESSAGE_STORE,       MESSAGE_RECORDS,     MESSAGE_RECONCILE,
+                                    MESSAGE_AUTHORITY,   MESSAGE_WANT,        MESSAGE_COMPARE,
+                                    MESSAGE_COMPARED,    MESSAGE_OFFER,       MESSAGE_MISSING,
+                                    MESSAGE_UNSUPPORTED, MESSAGE_MEMBERS_WANT};
+    return memchr(types, type, sizeof types) != NULL;
+}
+
+static bool reply_unsupported(struct core *core, const struct node_id *to, uint8_t type,
+                              struct bytes rejected)
+{
+    CLEANUP(buffer_deinit) struct buffer body = {0};
+    message_unsupported_encode(type, rejected, &body);
+    (void)links_send(&core->net, to, MESSAGE_UNSUPPORTED, buffer_view(&body));
+    return true;
+}
+
+// Passes a message to its handler. Returns false if it is malformed, in which case the link is closed.
+static bool route_message(struct core *core, const struct node_id *from, uint8_t type, struct bytes body)
+{
+    if (!message_is_known(type))
+        return reply_unsupported(core, from, type, body);
+    if (node_id_equal(from, &core->self.id) && !is_for_twin(type))
+        return type == MESSAGE_STORED || (type == MESSAGE_TWIN && twin_received(core, body));
+    switch ((enum message_type)type) {
+    case MESSAGE_RECORDS:
+        return intake_peer_list(&core->intake, from, body);
+    case MESSAGE_WANT:
+        return sync_on_want(&core->net, from, body);
+    case MESSAGE_AUTHORITY:
+        return sync_on_authority(&core->net, from, body);
+    case MESSAGE_RECONCILE:
+        return sync_reconcile(&core->net, from, body);
+    case MESSAGE_STORE:
+        return ledger_receive(&core->intake, from, body);
+    case MESSAGE_STORED:
+        return replication_acknowledged(&core->ledger, from, body);
+    case MESSAGE_OFFER:
+        return anti_entropy_on_offer(&core->ledger, from, body);
+    case MESSAGE_MISSING:
+        return anti_entropy_on_lack(&core->ledger, from, body);
+    case MESSAGE_TAKEOVER:
+        return takeover_on_request(&core->takeovers, from, body);
+    case MESSAGE_TAKEOVER_REPLY:
+        return takeover_on_reply(&core->takeovers, from, body);
+    case MESSAGE_UNSUPPORTED:
+        return told_unsupported(&core->api, from, body);
+    case MESSAGE_WATCH:
+        return api_watch_subscribe(&core->api, from, body);
+    case MESSAGE_WATCH_EVENTS:
+        return api_watch_receive(&core->api, from, body);
+    case MESSAGE_REPLY:
+        return told_received(&core->api, from, body);
+    case MESSAGE_PROBE:
+        handle_probe(core, from, body);
+        return true;
+    case MESSAGE_PROVISIONAL:
+        return ledger_receive_provisional(&core->intake, from, body);
+    case MESSAGE_COMPARE:
+        return anti_entropy_on_compare(&core->ledger, from, body);
+    case MESSAGE_COMPARED:
+        return anti_entropy_on_compared(&core->ledger, from, body);
+    case MESSAGE_DETOUR:
+        return handle_detour(core, from, body);
+    case MESSAGE_MEMBERS:
+        return sync_members(&core->net, from, body);
+    case MESSAGE_MEMBERS_WANT:
+        return sync_on_members_want(&core->net, from, body);
+    case MESSAGE_DISPATCH:
+        return executor_receive(&core->takeovers, from, body);
+    case MESSAGE_PERMITS:
+    case MESSAGE_PERMITTED:
+        return groups_received(&core->groups, from, (enum message_type)type, body);
+    case MESSAGE_HEALTH:
+    case MESSAGE_HEALTH_WANT:
+        return bulletin_received(&core->schedule, from, (enum message_type)type, body);
+    default:
+        return message_is_query(type) && ask_received(&core->intake, from, (enum message_type)type, body);
+    }
+}
+
+// --- queued requests ---
+
+// Requests whose replies may be larger than the request. They wait while the peer is not reading.
+static bool is_request(uint8_t type)
+{
+    return type == MESSAGE_WANT || type == MESSAGE_AUTHORITY || type == MESSAGE_RECONCILE ||
+           type == MESSAGE_MEMBERS_WANT || message_is_query(type) || !message_is_known(type);
+}
+
+static bool has_to_wait(const struct core *core, const struct link *link, uint8_t type)
+{
+    return links_is_full(&core->net, link) ||
+           (message_is_query(type) && ask_is_busy(&core->intake, &link->node));
+}
+
+static void serve_link(struct core *core, struct link *link)
+{
+    size_t served = 0;
+    struct reader reader = reader_of(buffer_view(&link->requests));
+    while (reader.rest.size && !has_to_wait(core, link, reader.rest.data[0])) {
+        uint8_t type = reader_u8(&reader);
+        struct bytes body = reader_bytes(&reader, reader_u32(&reader));
+        if (!route_message(core, &link->node, type, body)) {
+            core->self.rejected++;
+            links_close(&core->net, link);
+            return;
+        }
+        served = link->requests.size - reader.rest.size;
+    }
+    buffer_drop_front(&link->requests, served);
+    if (!link->requests.size)
+        buffer_deinit(&link->requests);
+}
+
+void inbox_serve(struct core *core)
+{
+    for (size_t i = core->net.links.count; i-- > 0;)
+        if (i < core->net.links.count && core->net.links.items[i]->requests.size)
+            serve_link(core, core->net.links.items[i]);
+}
+
+// --- links ---
+
+void inbox_opened(struct core *core, uint64_t id, const struct address *peer, bool accepted)
+{
+    struct link *link = accepted ? links_add(&core->net, id, false) : links_find(&core->net, id);
+    if (!link)
+        return;
+    link->is_connected = true;
+    link->peer = *peer;
+    if (accepted)
+        connection_limit_accepted(&core->net, link);
+    links_write(&core->net, link);
+}
+
+static void finish_open(struct core *core, struct link *link)
+{
+    link->is_open = true;
+    struct reader reader = reader_of(buffer_view(&link->waiting));
+    while (reader.rest.size) {
+        uint8_t type = reader_u8(&reader);
+        if (stream_send(&link->stream, type, reader_bytes(&reader, reader_u32(&reader))))
+            break;
+    }
+    buffer_clear(&link->waiting);
+    links_write(&core->net, link);
+    if (!node_id_equal(&link->node, &core->self.id))
+        replication_connected(&core->ledger, &link->node);
+}
+
+// Builds the payload of handshake message 3: this node's id and the records that prove its membership,
+// inviters first. If the invitation chain is too long, its start is left out, as every node knows it.
+static struct buffer build_hello(struct core *core, const struct link *link)
+{
+    CLEANUP(record_queue_deinit) struct record_queue proof = {0};
+    struct bytes items[64];
+    struct buffer records = {0}, payload = {0};
+    size_t first = COUNT_OF(items), size = CALLER_HEAD_SIZE + 4;
+    directory_prove(&core->self.directory, &core->self.id, &proof);
+    for (size_t i = proof.count; i-- > 0 && first > 0;) {
+        struct bytes record =
+            directory_record_bytes(directory_find_record(&core->self.directory, &proof.ids[i]));
+        if (size + 4 + record.size > STREAM_PAYLOAD_OF_CONFIRM_MAX)
+            break;
+        size += 4 + record.size;
+        items[--first] = record;
+    }
+    message_list_encode(items + first, COUNT_OF(items) - first, &records);
+    struct caller caller = {.id = core->self.id, .records = buffer_view(&records)};
+    caller_sign(&caller, stream_hash(&link->stream), &core->self.signer.secret);
+    caller_encode(&caller, &payload);
+    buffer_deinit(&records);
+    return payload;
+}
+
+// Returns the node if `key` is its registered datagram key, otherwise NULL. The lookup is by id, so a node
+// that registers another node's key can neither impersonate nor displace it.
+static const struct directory_node *find_with_key(const struct core *core, const struct node_id *id,
+                                                  const struct public_key *key)
+{
+    const struct directory_node *node = directory_find(&core->self.directory, id);
+    bool has_key = node && node->has_keys && memcmp(&node->datagram_key, key, sizeof *key) == 0;
+    return has_key ? node : NULL;
+}
+
+// Completes an outgoing handshake. Returns false if the responder is not the expected node.
+static bool confirm_outgoing(struct core *core, struct link *link, const struct public_key *remote)
+{
+    const struct directory_node *node = find_with_key(core, &link->node, remote);
+    if (!node || node->is_revoked)
+        return false;
+    CLEANUP(buffer_deinit) struct buffer payload = build_hello(core, link);
+    bool is_confirmed = stream_confirm(&link->stream, buffer_view(&payload)) == 0;
+    if (is_confirmed)
+        finish_open(core, link);
+    return is_confirmed;
+}
+
+// Completes an incoming handshake by verifying the node id that the caller claims. Returns false to close the
+// link.
+static bool confirm_incoming(struct core *core, struct link *link, const struct stream_event *event)
+{
+    struct caller caller;
+    if (caller_decode(event->payload, &caller) ||
+        (links_is_detour(link) && !node_id_equal(&caller.id, &link->far)))
+        return false;
+    const struct directory_node *node = find_with_key(core, &caller.id, &event->remote);
+    if (!node) {
+        intake_peer_introduction(&core->intake, caller.records);
+        node = find_with_key(core, &caller.id, &event->remote);
+    }
+    if (!node || !caller_verify(&caller, stream_hash(&link->stream), &node->key))
+        return false;
+    if (node->is_revoked) {
+        expelled_answer(core, link, &node->id);
+        return true;
+    }
+    if (fleet_is_out(&core->fleet) && !node_id_equal(&node->id, &core->self.id))
+        return false;
+    link->node = node->id;
+    finish_open(core, link);
+    connection_limit_proved(&core->net, link);
+    return true;
+}
+
+// Dispatches a message, or queues it under backpressure. Returns false if the link must be closed.
+static bool receive_message(struct core *core, struct link *link, uint8_t type, struct bytes body)
+{
+    core->self.meter.received_bytes[meter_class_of(type)] += body.size;
+    if (is_request(type) && (link->requests.size || has_to_wait(core, link, type))) {
+        links_enqueue(&link->requests, type, body);
+        return link->requests.size <= INBOX_WAITING_SIZE_MAX;
+    }
+    if (type == MESSAGE_DETOUR && links_is_detour(link))
+        return false; // nested relaying could re-enter a link that is being processed
+    return route_message(core, &link->node, type, body);
+}
+
+static bool handle_event(struct core *core, struct link *link, const struct stream_event *event)
+{
+    switch (event->kind) {
+    case STREAM_EVENT_CALLED:
+        return event->purpose == STREAM_PEER
+                   ? stream_accept(&link->stream) == 0
+                   : !links_is_detour(link) && door_accept(&core->intake, link, event->tag);
+    case STREAM_EVENT_ANSWERED:
+        return confirm_outgoing(core, link, &event->remote);
+    case STREAM_EVENT_OPEN:
+        link->is_open |= link->is_joining;
+        return link->is_joining || confirm_incoming(core, link, event);
+    case STREAM_EVENT_FRAME:
+        link->used_ms = core->self.now_ms;
+        if (link->is_joining)
+            return door_frame(&core->intake, link, event->type, event->payload);
+        if (receive_message(core, link, event->type, event->payload))
+            return true;
+        core->self.rejected++;
+        return false;
+    case STREAM_EVENT_BROKEN:
+        core->self.rejected++;
+        return false;
+    }
+    return false;
+}
+
+void inbox_bytes(struct core *core, uint64_t id, struct bytes data)
+{
+    struct link *link = links_find(&core->net, id);
+    struct stream_event event;
+    if (!link)
+        return;
+    assert(!link->is_reading);
+    link->received_ms = core->self.now_ms;
+    link->unanswered_ms = 0;
+    stream_receive(&link->stream, data);
+    while (stream_next(&link->stream, &event)) {
+        link->is_reading = true;
+        bool stays_open = handle_event(core, link, &event);
+        link->is_reading = false;
+        if (!links_find(&core->net, id)) // the handler may have closed the link
+            return;
+        links_write(&core->net, link);
+        if (!stays_open || link->is_closing) {
+            links_close(&core->net, link);
+            return;
+        }
+    }
+}

@@ -1,0 +1,50 @@
+// ingest.h - the entry point for signed records from the disk, a local client or a peer.
+//
+// A record first goes to the authority log, the directory or the job table, which verifies it. It is then
+// written to disk, sent to the runner (which verifies it again), and applied to the jobs that it affects
+// (jobs_update.h). Ledger records enter through ledger_receive.h, and membership records through
+// membership/fleet.h.
+#ifndef NODE_CORE_INGEST_INGEST_H
+#define NODE_CORE_INGEST_INGEST_H
+
+#include "node/core/ingest/retired_schedules.h"
+#include "node/core/query/node_metrics.h"
+#include "node/core/state/ingest_outcome.h"
+#include "proto/base/bytes.h"
+
+struct intake {
+    struct self *self;
+    struct fleet *fleet;
+    struct net *net;
+    struct jobs *jobs;
+    struct ledger *ledger;
+    struct answers *answers;
+    struct causes *causes;
+    struct runs *runs;
+    struct schedule *schedule;
+    struct takeovers *takeovers;
+    struct past retired;
+    struct readout report;
+    struct ask_incoming *queries; // owned
+    size_t query_count, query_capacity;
+};
+
+// Ingests one record. Returns 0 if it is new and accepted; otherwise an intake_outcome, with the reason in
+// *ret_note.
+int intake_record(struct intake *intake, struct bytes envelope, enum intake_origin origin,
+                  struct intake_result *ret_note);
+// Applies table changes to jobs and run requests, and deletes dropped records from disk. Call after a batch
+// of records.
+void intake_apply_changes(struct intake *intake);
+// Retries records that were waiting for a missing dependency (transport/table_sync.h), then calls
+// intake_apply_changes.
+void intake_retry(struct intake *intake);
+
+// Ingests one authority, node or job record from a peer, and gossips it if it is new.
+void intake_peer_record(struct intake *intake, const struct node_id *from, struct bytes envelope);
+// Ingests a list of records from a peer, such as a reply or a repair. Returns false if it is malformed.
+bool intake_peer_list(struct intake *intake, const struct node_id *from, struct bytes body);
+// Ingests the membership proof that an unknown peer presents in its handshake.
+void intake_peer_introduction(struct intake *intake, struct bytes payload);
+
+#endif

@@ -1,0 +1,37 @@
+// ledger_apply.h - applies ledger records (claims, results, skip records and cursors) to the in-memory state of
+// jobs.
+//
+// Records from the disk and from peers take the same path, and the outcome does not depend on their order.
+// Rule 7: a record that cannot be true now is stored as history but not applied. That covers:
+// - an expelled node's records about the future;
+// - due times too far ahead of this clock (for a range, its last one);
+// - claims for times that are not due, on behalf of other nodes, or without an epoch;
+// - more attempts from one signer than a job can have.
+//
+// So a malicious member only invalidates its own records. Only the job's owner may claim future due times,
+// and no node may report their results. The owner resolves other nodes' claims for past due times
+// (scheduler/schedule.c). An expelled node's past records still prevent reruns unless purged, but they set no
+// epoch and trigger no dependent job.
+#ifndef NODE_CORE_INGEST_LEDGER_APPLY_H
+#define NODE_CORE_INGEST_LEDGER_APPLY_H
+
+#include <stdbool.h>
+
+struct event_row;
+struct intake;
+
+enum {
+    LEARN_UNMEASURED_MS = 2000,        // assumed maximum lead of a peer clock that has not been measured yet
+    LEARN_OLD_CURSOR_MS = 3600 * 1000, // the epoch of an older cursor is not checked
+    LEARN_PER_SIGNER_MAX = 2048,  // attempts per job and signer: a full queue plus 10 min at one per second
+    LEARN_PER_SIGNER_LOW = 64,    // the lower limit that applies beyond LEARN_MANY_COUNT
+    LEARN_MANY_COUNT = 64 * 1024, // threshold for the total attempts of all jobs
+};
+
+// Applies a claim, result, skip record or cursor whose signature has been verified. Other rows are ignored.
+void learn_row(struct intake *intake, const struct event_row *row);
+// Returns true if the row covers due times that cannot have come yet. Its writer had a wrong clock and will
+// undo it (clock/clock_trust.h), so the row is neither applied nor stored.
+bool learn_is_from_future(const struct intake *intake, const struct event_row *row);
+
+#endif

@@ -1,0 +1,28 @@
+// ledger_receive.h - receives ledger records from peers: verifies, applies, stores and acknowledges them.
+//
+// A record is acknowledged once it is durable here, so the sender can rely on this replica. If the disk has
+// failed, or none of the record's jobs is known, no acknowledgement is sent and the sender offers the record
+// again.
+#ifndef NODE_CORE_INGEST_LEDGER_RECEIVE_H
+#define NODE_CORE_INGEST_LEDGER_RECEIVE_H
+
+#include "proto/base/bytes.h"
+
+struct event_row;
+struct intake;
+struct node_id;
+struct self;
+
+// Verifies a record and calls `each` for every item in it. Items are passed as rows, valid during the call,
+// so that received and stored records share one code path. Returns false, without calling `each`, if the
+// record is invalid or empty.
+bool ledger_receive_read(struct self *self, struct bytes envelope,
+                         void (*each)(void *context, const struct event_row *row), void *context);
+
+// Handles MESSAGE_STORE. Returns false if it is malformed.
+bool ledger_receive(struct intake *intake, const struct node_id *from, struct bytes body);
+// Handles provisional results (replication/provisional_results.h), which are applied but not stored yet. Returns
+// false if malformed.
+bool ledger_receive_provisional(struct intake *intake, const struct node_id *from, struct bytes body);
+
+#endif

@@ -1,0 +1,231 @@
+#include "node/core/ingest/retired_schedules.h"
+
+#include "crdt/directory.h"
+#include "crdt/directory_node.h"
+#include "crdt/hlc_stamp.h"
+#include "crdt/table.h"
+#include "crdt/table_job.h"
+#include "crdt/table_record.h"
+#include "node/core/event.h"
+#include "node/core/ingest/ingest.h"
+#include "node/core/job/jobs.h"
+#include "node/ledger/attempts.h"
+#include "node/ledger/occurrence.h"
+#include "node/core/clock/clock_trust.h"
+#include "node/core/state/self.h"
+#include "proto/base/arena.h"
+#include "proto/record/definition.h"
+#include "proto/record/ledger.h"
+#include "proto/base/sorted.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define DAY_MS (24 * 3600 * 1000LL)
+
+void past_deinit(struct past *past)
+{
+    free(past->items);
+    *past = (struct past){0};
+}
+
+// --- detecting retired schedules ---
+
+static int compare(const void *element, const void *key)
+{
+    const struct past_item *item = element, *wanted = key;
+    int order = strcmp(item->job, wanted->job);
+    if (!order)
+        order = (item->life > wanted->life) - (item->life < wanted->life);
+    return order ? order
+                 : (item->schedule_version > wanted->schedule_version) -
+                       (item->schedule_version < wanted->schedule_version);
+}
+
+struct past_item *past_find(struct past *past, const char *job, uint64_t life, uint64_t version)
+{
+    struct past_item wanted = {.life = life, .schedule_version = version};
+    snprintf(wanted.job, sizeof wanted.job, "%s", job);
+    size_t at;
+    return sorted_find(SORTED(past->items, past->count, compare), &wanted, &at) ? &past->items[at] : NULL;
+}
+
+void past_remove(struct past *past, struct past_item *item)
+{
+    SORTED_REMOVE(past->items, past->count, (size_t)(item - past->items));
+}
+
+// Returns the time of the earliest record of a later incarnation, an upper bound for the end of this one.
+static int64_t later_life_ms(const struct table_job *row, uint64_t life)
+{
+    int64_t later_ms = INT64_MAX;
+    for (const struct table_record *record = NULL; (record = table_job_next_record(row, record));)
+        if (record->life > life && table_record_counts(record))
+            later_ms = MIN_OF(later_ms, stamp_wall_ms(record->stamp));
+    return later_ms;
+}
+
+// Returns when the incarnation's last schedule ended, or INT64_MAX if it continues or other nodes will settle
+// it.
+static int64_t last_end_ms(const struct table_job *row, uint64_t life, bool is_per_node, bool *ret_is_unknown)
+{
+    int64_t end_ms = table_job_deleted_ms(row, life);
+    *ret_is_unknown = is_per_node && end_ms == INT64_MAX && life < row->life;
+    return *ret_is_unknown ? later_life_ms(row, life) : end_ms;
+}
+
+// Advances the item's cursor. A value far past the schedule's end comes from a clock jump and is ignored.
+static void raise_decided(struct past_item *item, size_t trigger, int64_t decided_ms)
+{
+    if (decided_ms - CLOCK_BACK_MS <= item->until_ms)
+        item->decided_ms[trigger] = MAX_OF(item->decided_ms[trigger], decided_ms);
+}
+
+static void add_item(struct intake *intake, const struct past_item *shape, const struct job *job)
+{
+    struct past *past = &intake->retired;
+    struct past_item item = *shape;
+    bool is_present =
+        job && job->row && job->life == item.life && job->spec.schedule_version == item.schedule_version;
+    size_t at;
+    if (sorted_find(SORTED(past->items, past->count, compare), &item, &at)) {
+        past->items[at].until_ms = item.until_ms;
+        past->items[at].is_end_unknown = item.is_end_unknown;
+        return;
+    }
+    if (item.until_ms < clock_aging_ms(intake->self) - PAST_DAYS * DAY_MS)
+        return;
+    for (size_t i = 0; i < item.trigger_count; i++) {
+        item.decided_ms[i] = item.since_ms;
+        if (is_present && i < job->trigger_count)
+            raise_decided(&item, i, job->triggers[i].cursor.decided_ms);
+    }
+    item.added_ms = intake->self->now_ms;
+    item.check_ms = intake->self->now_ms + PAST_FIRST_MS;
+    struct past_item *added = SORTED_INSERT(past->items, past->count, past->capacity, at);
+    *added = item;
+}
+
+enum { ANY_VERSION = 0 };
+
+static bool has_definition(const struct table_job *row, uint64_t life, uint64_t version)
+{
+    bool has = false;
+    for (const struct table_record *record = NULL; !has && (record = table_job_next_record(row, record));) {
+        CLEANUP(arena_deinit) struct arena arena = {0};
+        struct definition definition;
+        if (record->kind != TABLE_RECORD_DEFINITION || record->life != life)
+            continue;
+        table_record_definition(record, &arena, &definition);
+        has = version == ANY_VERSION || definition.schedule_version == version;
+    }
+    return has;
+}
+
+bool past_has_definition(const struct intake *intake, const char *job, uint64_t life,
+                         const struct known_key *key)
+{
+    const struct table_job *row = jobs_row(intake->jobs, job);
+    return row &&
+           has_definition(row, life, key->trigger == OCCURRENCE_ORDER ? ANY_VERSION : key->schedule_version);
+}
+
+// Returns true if the row has a new schedule or was deleted, and the preceding definition is missing here.
+static bool has_gap(struct intake *intake, struct table_job *row, const struct job *job)
+{
+    uint64_t version = row->active ? table_definition(&intake->self->table, row)->schedule_version : 0;
+    if (job && job->row && job->life == row->life && job->spec.schedule_version == version)
+        return false;
+    if (version > 1)
+        return !has_definition(row, row->life, version - 1);
+    uint64_t back = row->life % 2 ? 2 : 1; // live incarnations have odd numbers
+    return row->life > back && !has_definition(row, row->life - back, ANY_VERSION);
+}
+
+// Adds an item for the job's unknown schedules, unless this node joined after the job's last change.
+static void add_unknown(struct intake *intake, const struct table_job *row, const char *name)
+{
+    const struct directory_node *self = directory_find(&intake->self->directory, &intake->self->id);
+    struct past_item item = {.life = PAST_UNKNOWN, .since_ms = self ? directory_node_joined_ms(self) : 0};
+    snprintf(item.job, sizeof item.job, "%s", name);
+    for (const struct table_record *record = NULL; (record = table_job_next_record(row, record));)
+        item.until_ms = MAX_OF(item.until_ms, stamp_wall_ms(record->stamp));
+    if (item.until_ms > item.since_ms)
+        add_item(intake, &item, NULL);
+}
+
+// Records are visited newest first. The first record of each schedule version counts, and the one before it
+// in this order ended that schedule.
+void past_update(struct intake *intake, struct table_job *row, const struct job *job)
+{
+    struct table_job_key key = table_job_get_key(row);
+    uint64_t life = 0, version = 0;
+    int64_t until_ms = INT64_MAX;
+    struct past_item item = {0};
+    name_join_job(key.namespace_name, key.name, item.job);
+    if (intake->self->is_ready && has_gap(intake, row, job))
+        add_unknown(intake, row, item.job);
+    for (const struct table_record *record = NULL; (record = table_job_next_record(row, record));) {
+        CLEANUP(arena_deinit) struct arena arena = {0};
+        struct definition definition;
+        if (record->kind != TABLE_RECORD_DEFINITION || !table_record_counts(record) ||
+            (record == row->active && row->record_count == 1))
+            continue;
+        table_record_definition(record, &arena, &definition);
+        item.is_per_node = definition.spread == DEFINITION_SPREAD_ALL;
+        if (record->life != life)
+            until_ms = last_end_ms(row, record->life, item.is_per_node, &item.is_end_unknown);
+        bool is_known = record->life == life && definition.schedule_version >= version;
+        bool is_after_gap = record->life == life && definition.schedule_version + 1 < version;
+        life = record->life;
+        version = is_known ? version : definition.schedule_version;
+        if (!is_known) {
+            item.life = life;
+            item.schedule_version = version;
+            item.definition = record->id;
+            item.since_ms = stamp_wall_ms(definition.since);
+            item.until_ms = until_ms;
+            item.is_deleted =
+                item.is_end_unknown || (until_ms != INT64_MAX && until_ms == table_job_deleted_ms(row, life));
+            item.is_end_unknown |= is_after_gap;
+            item.trigger_count = MIN_OF(definition.trigger_count, (size_t)LIMIT_TRIGGER_COUNT_MAX);
+            if (until_ms != INT64_MAX)
+                add_item(intake, &item, job);
+            until_ms = MIN_OF(until_ms, item.since_ms);
+            item.is_end_unknown = false; // earlier versions ended when their successor began
+        }
+    }
+}
+
+// --- tracking their progress ---
+
+bool past_concerns(const struct intake *intake, const struct node_id *target)
+{
+    return node_id_is_zero(target) || node_id_equal(target, &intake->self->id);
+}
+
+// A claim for any node does not settle a per-node due time, and vice versa.
+bool past_matches_target(const struct intake *intake, const struct past_item *item,
+                         const struct node_id *target)
+{
+    return past_concerns(intake, target) && node_id_is_zero(target) != item->is_per_node;
+}
+
+// This node's own cursors are always accepted, a peer's only if it marks the end of the schedule. Individual
+// due times prove nothing about earlier ones.
+void past_apply_cursor(struct intake *intake, const struct event_row *row)
+{
+    const struct ledger_cursor *cursor = &row->is.cursor;
+    if (row->kind != EVENT_ROW_CURSOR)
+        return;
+    struct past_item *item = past_find(&intake->retired, cursor->job, cursor->life, cursor->schedule_version);
+    bool is_own = node_id_equal(&row->signer, &intake->self->id);
+    if (!item || !past_matches_target(intake, item, &cursor->target) ||
+        cursor->trigger >= item->trigger_count)
+        return;
+    bool is_end = cursor->decided_ms == item->until_ms;
+    if (is_own || is_end)
+        raise_decided(item, cursor->trigger, cursor->decided_ms);
+    item->is_closed[cursor->trigger] |= is_end;
+}

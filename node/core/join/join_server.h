@@ -1,0 +1,23 @@
+// join_server.h - join server: admits machines that present an invite token for this node.
+//
+// The handshake carries the tag of an invite that names this node. Any other join connection is closed
+// without a reply. The holder of a used or expired token gets an error message. Each use is durable before it
+// is answered, and the same node key gets the same answer again, so a lost reply does not use up the token.
+// The joining node submits its keys record before it starts its agent, so that the fleet can decrypt its very
+// first packet.
+#ifndef NODE_CORE_JOIN_JOIN_SERVER_H
+#define NODE_CORE_JOIN_JOIN_SERVER_H
+
+#include "proto/base/bytes.h"
+#include "proto/transport/stream.h"
+
+struct intake;
+struct link;
+
+// Handle the handshake, which carries an invite's tag, and the frames after it. Both return false if the link
+// must be closed.
+bool door_accept(struct intake *intake, struct link *link, const uint8_t tag[STREAM_TAG_SIZE]);
+bool door_frame(struct intake *intake, struct link *link, uint8_t type, struct bytes body);
+void door_settled(struct intake *intake); // answers joins whose admission has become durable
+
+#endif

@@ -1,0 +1,88 @@
+#include "node/core/join/join_sessions.h"
+
+#include "crdt/directory_record.h"
+#include "crdt/tree.h"
+#include "node/core/state/self.h"
+#include "node/core/transport/net.h"
+#include "proto/record/authority.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+void door_guests_deinit(struct door *door)
+{
+    free(door->sessions);
+    *door = (struct door){0};
+}
+
+const struct directory_record *
+door_guests_next_record(const struct net *net, const struct directory_record *last, enum envelope_kind kind)
+{
+    const struct tree *records = &net->self->directory.records;
+    do
+        last = last ? tree_find_after(records, &last->id) : tree_find_first(records);
+    while (last && last->kind != kind);
+    return last;
+}
+
+// An invite with zero uses revokes all invites with the same token.
+const struct directory_record *door_guests_find_revocation(const struct net *net, const struct invite *invite)
+{
+    const struct directory_record *record = NULL;
+    while ((record = door_guests_next_record(net, record, ENVELOPE_INVITE)))
+        if (record->is_live && record->body.invite.uses == 0 &&
+            memcmp(&record->body.invite.token_key, &invite->token_key, sizeof invite->token_key) == 0)
+            break;
+    return record;
+}
+
+void door_guests_add(struct net *net, const struct join_session *session)
+{
+    struct door *door = &net->joins;
+    *APPEND(door->sessions, door->count, door->capacity) = *session;
+}
+
+struct invite_uses door_guests_count_uses(const struct net *net, const struct record_id *invite,
+                                          const struct public_key *key)
+{
+    struct invite_uses uses = {0};
+    for (const struct directory_record *record = NULL;
+         (record = door_guests_next_record(net, record, ENVELOPE_ADMISSION));) {
+        const struct admission *admission = &record->body.admission;
+        if (!hash_equal(&admission->invite, &invite->hash))
+            continue;
+        if (memcmp(&admission->node_key, key, sizeof *key) == 0)
+            uses.own = record;
+        if (admission->use >= uses.next) {
+            uses.next = admission->use + 1;
+            uses.last = record;
+        }
+    }
+    return uses;
+}
+
+const struct directory_record *door_guests_next_open(const struct net *net,
+                                                     const struct directory_record *last)
+{
+    static const struct public_key no_key;
+    while ((last = door_guests_next_record(net, last, ENVELOPE_INVITE))) {
+        const struct invite *invite = &last->body.invite;
+        if (last->is_live && invite->expires_ms > net->self->wall_ms &&
+            !door_guests_find_revocation(net, invite) &&
+            door_guests_count_uses(net, &last->id, &no_key).next < invite->uses)
+            break;
+    }
+    return last;
+}
+
+struct join_session *door_guests_find(struct net *net, uint64_t link)
+{
+    return FIND_BY(net->joins.sessions, net->joins.count, link, &link);
+}
+
+void door_guests_remove(struct net *net, uint64_t link)
+{
+    struct join_session *session = door_guests_find(net, link);
+    if (session)
+        *session = net->joins.sessions[--net->joins.count];
+}

@@ -1,0 +1,51 @@
+// join_sessions.h - join sessions in progress (join/join_server.h), and queries about open invites.
+//
+// An invite's use count is derived from the admissions in the directory, so every node computes the same
+// number without extra state.
+#ifndef NODE_CORE_JOIN_JOIN_SESSIONS_H
+#define NODE_CORE_JOIN_JOIN_SESSIONS_H
+
+#include "proto/record/envelope.h"
+#include "proto/base/ids.h"
+
+struct invite;
+struct net;
+
+struct join_session { // an admitted node, waiting for our disk write and then for its keys record
+    uint64_t link;
+    uint64_t ticket;
+    struct record_id admission;
+    struct node_id node;
+    bool is_sent; // the node was sent the fleet's records and its admission
+};
+
+struct door {
+    struct join_session *sessions; // owned
+    size_t count, capacity;
+};
+
+struct invite_uses {                     // how far an invite has been used
+    uint32_t next;                       // the next free use number
+    const struct directory_record *own;  // an existing admission of the given key, or NULL
+    const struct directory_record *last; // the admission with the highest use number, or NULL
+};
+
+void door_guests_deinit(struct door *door);
+void door_guests_add(struct net *net, const struct join_session *session);
+struct join_session *door_guests_find(struct net *net, uint64_t link); // NULL if the link has no session
+void door_guests_remove(struct net *net, uint64_t link);               // removes the link's session
+
+// Iterates over the directory records of one kind in id order. Pass NULL to start; returns NULL at the end.
+const struct directory_record *
+door_guests_next_record(const struct net *net, const struct directory_record *last, enum envelope_kind kind);
+// Iterates likewise over all nodes' invites that have uses left and are neither expired nor revoked.
+const struct directory_record *door_guests_next_open(const struct net *net,
+                                                     const struct directory_record *last);
+// Returns the record that revokes the invite's token, or NULL if there is none.
+const struct directory_record *door_guests_find_revocation(const struct net *net,
+                                                           const struct invite *invite);
+// Counts the uses of an invite. `key` is the public key of the joining node.
+struct invite_uses door_guests_count_uses(const struct net *net, const struct record_id *invite,
+                                          const struct public_key *key);
+
+#endif

@@ -1,0 +1,153 @@
+#include "node/core/ownership/owner_update.h"
+
+#include "gossip/gossip.h"
+#include "gossip/members.h"
+#include "node/core/job/jobs.h"
+#include "node/core/job/owner.h"
+#include "node/core/job/owner_view.h"
+#include "node/core/membership/fleet.h"
+#include "node/core/ownership/takeover.h"
+#include "node/core/run/coalesce_results.h"
+#include "node/core/run/local_runs.h"
+#include "node/core/scheduler/schedule.h"
+#include "node/core/scheduler/suspension.h"
+#include "node/core/state/self.h"
+#include "node/core/triggers/triggers.h"
+#include "proto/base/ids.h"
+#include "proto/record/member.h"
+#include "proto/reason/reason.h"
+
+#include <string.h>
+
+// Acquires or releases a per-node job, which needs no ranking and no takeover.
+static void own_per_node(struct takeovers *takeovers, struct job *job)
+{
+    assert(job->row && job->spec.is_per_node);
+    if (!jobs_runs_on(takeovers->jobs, job, &takeovers->self->id) ||
+        !owner_trusts_clock(takeovers->jobs, job, &takeovers->self->id) ||
+        !owner_knows_zone(takeovers->jobs, job, &takeovers->self->id)) {
+        coalesce_write_job(takeovers->runs, job->name);
+        tenure_end(&job->tenure);
+        return;
+    }
+    if (job->tenure.role != TENURE_OWNER) {
+        // The epoch exceeds all earlier ones, which marks claims from before a restart or suspend as
+        // abandoned.
+        uint64_t boots = takeovers->self->generation >> MEMBER_GENERATION_RANDOM_BITS;
+        tenure_own_each(&job->tenure, &takeovers->self->id, boots);
+    }
+    // Peers may have returned claims that this node made before its disk was restored.
+    triggers_recover(takeovers->schedule, job);
+}
+
+static void update_eligibility(const struct takeovers *takeovers, struct job *job,
+                               const struct owner_rank *rank)
+{
+    bool is_reported = reason_code(job->problem) == REASON_NO_ELIGIBLE_NODE;
+    if (rank->none_eligible && (!job->problem || is_reported))
+        jobs_set_problem(
+            job, reason_make(REASON_NO_ELIGIBLE_NODE, owner_explain(takeovers->jobs, job).packed).packed);
+    else if (!rank->none_eligible && is_reported)
+        jobs_clear_problem(job);
+}
+
+// Returns true if this node has just returned and a live node owns the job. Waiting keeps a flapping node
+// from pulling its jobs back and forth.
+static bool must_wait(struct takeovers *takeovers, const struct job *job)
+{
+    const struct node_id *current = &job->tenure.promised.node;
+    uint64_t until_ms = takeovers->fleet->returned_ms + fleet_returning_ms(takeovers->fleet);
+    if (node_id_is_zero(current) || node_id_equal(current, &takeovers->self->id) ||
+        takeovers->self->now_ms >= until_ms || !fleet_is_counted(takeovers->fleet, current) ||
+        !fleet_may_own(takeovers->fleet, current))
+        return false;
+    takeovers->fleet->recheck_ms = MIN_OF(takeovers->fleet->recheck_ms, until_ms);
+    return true;
+}
+
+// Returns true if this node should keep a job that it dropped only to repeat the takeover, because the
+// first-ranked node has just returned and will wait. This happens when this node is new too
+// (job/owner_view.c).
+static bool stands_in(const struct takeovers *takeovers, const struct job *job, const struct node_id *first)
+{
+    if (job->takeover.repeat_reason != TAKEOVER_REPEAT_RETURN || !fleet_takes_work(takeovers->fleet))
+        return false;
+    const struct members_node *member = gossip_find(takeovers->fleet->gossip, first);
+    return member && takeovers->self->now_ms < member->heard_since_ms + fleet_returning_ms(takeovers->fleet);
+}
+
+// Recomputes the job's owner, and starts or abandons a takeover accordingly.
+static void update_owner(struct takeovers *takeovers, struct job *job)
+{
+    struct owner_rank rank = {0}; // left empty if another node is known to rank first
+    if (job->spec.is_per_node) {
+        own_per_node(takeovers, job);
+        job->ranking.records_skips = jobs_runs_on(takeovers->jobs, job, &takeovers->self->id);
+        stall_update(takeovers->schedule, job);
+        schedule_job(takeovers->schedule, job);
+        return;
+    }
+    if (job->takeover.repeat_reason == TAKEOVER_REPEAT_RETURN || !owner_is_another(takeovers->jobs, job))
+        owner_rank(takeovers->jobs, job, NULL, 0, &rank);
+    update_eligibility(takeovers, job, &rank);
+    stall_update(takeovers->schedule, job); // while this node is still responsible for the skipped due times
+    bool is_first = rank.count && node_id_equal(&rank.nodes[0], &takeovers->self->id);
+    job->ranking.records_skips = is_first && rank.none_eligible && fleet_is_settled(takeovers->fleet);
+    is_first = !rank.none_eligible && (is_first || stands_in(takeovers, job, &rank.nodes[0]));
+    if (is_first && job->tenure.role == TENURE_NOT_MINE && !job->takeover.retry_ms &&
+        fleet_is_settled(takeovers->fleet) && !must_wait(takeovers, job))
+        takeover_start(takeovers, job);
+    else if (!is_first && job->tenure.role == TENURE_TAKING)
+        takeover_drop(takeovers, job);
+    takeover_check(takeovers, job);
+    if (job->tenure.role == TENURE_OWNER)
+        triggers_recover(takeovers->schedule, job); // an executor may have died
+    if (job->tenure.role == TENURE_NOT_MINE)
+        takeover_cancel_repeat(job);
+    schedule_job(takeovers->schedule, job);
+}
+
+// Delays the next ranking in proportion to its cost, so that constant membership changes cannot take all the
+// CPU time.
+static void throttle(struct takeovers *takeovers)
+{
+    size_t members = members_live_count(gossip_members(takeovers->fleet->gossip));
+    uint64_t pause_ms = (takeovers->jobs->count + OWNER_HASH_SCORES) * members / OWNER_SCORES_PER_MS;
+    takeovers->jobs->owners.next_ms =
+        takeovers->self->now_ms + MIN_OF(pause_ms, (uint64_t)OWNER_DELAY_MS_MAX);
+}
+
+bool owner_has_changed(struct takeovers *takeovers)
+{
+    const struct hash before = takeovers->jobs->owners.fingerprint;
+    takeovers->jobs->owners.fingerprint = owner_view_hash(takeovers->jobs);
+    throttle(takeovers);
+    return !hash_equal(&before, &takeovers->jobs->owners.fingerprint);
+}
+
+void owner_all(struct takeovers *takeovers)
+{
+    takeovers->fleet->recheck_ms = UINT64_MAX;
+    throttle(takeovers);
+    // Forces a rebuild of the view, including which nodes are returning
+    takeovers->jobs->owners.view.count = 0;
+    for (size_t i = 0; i < takeovers->jobs->count; i++)
+        owner_enqueue(takeovers->jobs, takeovers->jobs->items[i]);
+}
+
+void owner_work(struct takeovers *takeovers)
+{
+    struct owners *owners = &takeovers->jobs->owners;
+    while (takeovers->self->is_ready && !takeovers->self->effort.is_brief && owners->next < owners->end &&
+           takeovers->self->effort.scores < OWNER_STEP_SCORES) {
+        struct job *job = takeovers->jobs->by_index[owners->queue[owners->next++]];
+        if (!job || !job->ranking.is_queued)
+            continue; // the job was deleted, and its index may have been reused
+        job->ranking.is_queued = false;
+        if (job->row)
+            update_owner(takeovers, job);
+        takeovers->self->effort.scores += OWNER_JOB_SCORES;
+    }
+    if (owners->next == owners->end)
+        owners->next = owners->end = 0;
+}

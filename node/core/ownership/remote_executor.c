@@ -1,0 +1,225 @@
+#include "node/core/ownership/remote_executor.h"
+
+#include "crdt/table.h"
+#include "node/core/triggers/sources/run_cause.h"
+#include "node/core/triggers/sources/job_completions.h"
+#include "node/core/event.h"
+#include "node/core/job/jobs.h"
+#include "node/ledger/occurrence.h"
+#include "node/core/membership/fleet.h"
+#include "node/core/ownership/takeover.h"
+#include "node/core/run/local_runs.h"
+#include "node/core/scheduler/launch.h"
+#include "node/core/scheduler/schedule.h"
+#include "node/core/clock/clock_trust.h"
+#include "node/core/state/self.h"
+#include "node/core/transport/links.h"
+#include "proto/record/definition.h"
+#include "proto/reason/reason.h"
+#include "proto/base/sorted.h"
+
+static void send_reply(struct takeovers *takeovers, const struct message_dispatch *message,
+                       enum message_dispatch_kind word)
+{
+    struct message_dispatch reply = *message;
+    CLEANUP(buffer_deinit) struct buffer body = {0};
+    reply.kind = word;
+    message_dispatch_encode(&reply, &body);
+    (void)links_send(takeovers->net, &message->claim.epoch.node, MESSAGE_DISPATCH, buffer_view(&body));
+}
+
+static bool is_valid_claim(const struct job *job, const struct ledger_claim *claim)
+{
+    const struct node_id *target = &claim->occurrence.target;
+    const struct occurrence_id occurrence = occurrence_id_of(&claim->occurrence);
+    const struct run_id run =
+        run_id_of(&occurrence, &claim->executor, claim->executor_generation, claim->attempt);
+    bool is_for_executor =
+        node_id_is_zero(target) || parts_place_of(target).number || node_id_equal(target, &claim->executor);
+    return run_id_equal(&run, &claim->run) && is_for_executor && !job->spec.is_per_node &&
+           claim->epoch.number;
+}
+
+// Returns true if the sender ranks among the job's replicas; otherwise a non-replica would accept any node as
+// owner. Skipped just after this node returns, when its ranking is unreliable (owner_update.c).
+static bool is_ranked(struct takeovers *takeovers, const struct job *job, const struct node_id *sender)
+{
+    const struct fleet *fleet = takeovers->fleet;
+    struct owner_rank rank;
+    owner_rank(takeovers->jobs, job, NULL, 0, &rank);
+    return node_id_is_among(sender, rank.nodes, rank.count) ||
+           takeovers->self->now_ms < fleet->returned_ms + fleet_returning_ms(fleet);
+}
+
+static bool is_from_owner(struct takeovers *takeovers, const struct job *job,
+                          const struct ledger_claim *claim)
+{
+    return job->tenure.role == TENURE_NOT_MINE &&
+           ledger_epoch_compare(&claim->epoch, &job->tenure.promised) == 0 &&
+           is_ranked(takeovers, job, &claim->epoch.node);
+}
+
+static bool has_cause(struct takeovers *takeovers, const struct job *job, const struct known_key *key)
+{
+    struct causes *causes = takeovers->schedule->causes;
+    struct frame_start start;
+    if (!known_is_event(key))
+        return hash_is_zero(&key->cause) ||
+               table_find_order(&takeovers->self->table, &(struct record_id){key->cause});
+    return cause_trigger_kind(causes, job, key->trigger) == DEFINITION_AFTER
+               ? ends_send(causes, job, key, NULL)
+               : cause_describe(causes, job, key, &start);
+}
+
+// Returns why this node cannot run the attempt now, or NULL if it can.
+static const char *find_obstacle(struct takeovers *takeovers, const struct job *job,
+                                 const struct message_dispatch *message)
+{
+    const struct ledger_claim *claim = &message->claim;
+    const struct known_key key = known_key_of(&claim->occurrence, claim->occurrence.due_ms);
+    bool is_behind = !table_find_record(&takeovers->self->table, &(struct record_id){claim->definition});
+    if (!schedule_can_run(takeovers->schedule, job))
+        return REASON_CONST(EXECUTOR_UNABLE);
+    if (key.due_ms > clock_horizon_ms(takeovers->self))
+        return REASON_CONST(EXECUTOR_NOT_DUE);
+    if (key.schedule_version > job->spec.schedule_version || (is_behind && !message->is_overdue))
+        return REASON_CONST(EXECUTOR_LACKS_DEFINITION);
+    if (!has_cause(takeovers, job, &key))
+        return REASON_CONST(EXECUTOR_LACKS_CAUSE);
+    return NULL;
+}
+
+static void handle_offer(struct takeovers *takeovers, const struct job *job,
+                         const struct message_dispatch *message)
+{
+    bool has_slot = is_from_owner(takeovers, job, &message->claim) && fleet_takes_work(takeovers->fleet) &&
+                    !find_obstacle(takeovers, job, message) &&
+                    queue_count_free(&takeovers->jobs->queue, &jobs_definition(takeovers->jobs, job)->demand);
+    send_reply(takeovers, message, has_slot ? MESSAGE_DISPATCH_ACCEPT : MESSAGE_DISPATCH_FULL);
+}
+
+static void close_unstarted(struct takeovers *takeovers, struct job *job, const struct ledger_claim *claim,
+                            const struct ledger_result *shape)
+{
+    const struct known_key key = known_key_of(&claim->occurrence, claim->occurrence.due_ms);
+    for (size_t i = job->pending.count; i-- > 0;)
+        if (known_key_compare(&job->pending.items[i].key, &key) == 0)
+            (void)jobs_remove_pending(takeovers->jobs, job, i);
+    known_claim(&job->attempts, claim);
+    const struct known_due *due = known_find(&job->attempts, &key);
+    schedule_close_attempt(takeovers->schedule, job, due, known_find_attempt(due, &claim->run), shape);
+}
+
+static void accept_attempt(struct takeovers *takeovers, struct job *job,
+                           const struct message_dispatch *message)
+{
+    const struct known_key key = known_key_of(&message->claim.occurrence, message->claim.occurrence.due_ms);
+    const struct jobs_pending pending = {
+        .key = key,
+        .attempt = message->claim.attempt,
+        .cause = FRAME_QUEUED, // the owner has already checked for lateness
+        .start_ms = MAX_OF(MIN_OF(message->since_ms, takeovers->self->wall_ms), key.due_ms)};
+    if (schedule_is_waiting(job, &key) || job->pending.count >= SCHEDULE_QUEUE_MAX + PARTS_COUNT_MAX)
+        return;
+    tenure_dispatched(&job->tenure);
+    known_claim(&job->attempts, &message->claim);
+    const struct known_due *due = known_find(&job->attempts, &key);
+    for (size_t i = 0; i < due->attempt_count; i++)
+        due->attempts[i].is_assigned = run_id_equal(&due->attempts[i].run, &message->claim.run);
+    launch_send_definition(takeovers->schedule, job);
+    jobs_add_pending(job, &pending);
+    schedule_job(takeovers->schedule, job);
+}
+
+static bool has_begun(const struct takeovers *takeovers, const struct job *job,
+                      const struct ledger_claim *claim)
+{
+    const struct known_key key = known_key_of(&claim->occurrence, claim->occurrence.due_ms);
+    const struct known_due *due = known_find(&job->attempts, &key);
+    const struct known_attempt *attempt = due ? known_find_attempt(due, &claim->run) : NULL;
+    return runs_has(takeovers->runs, &claim->run) || (attempt && attempt->status != LEDGER_OPEN);
+}
+
+static size_t count_unstarted(const struct job *job, const struct node_id *self)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < job->attempts.count; i++)
+        for (size_t k = 0; k < job->attempts.items[i].attempt_count; k++) {
+            const struct known_attempt *attempt = &job->attempts.items[i].attempts[k];
+            count += attempt->status != LEDGER_OPEN && !attempt->has_started && known_is_remote(attempt) &&
+                     node_id_equal(&attempt->executor, self);
+        }
+    return count;
+}
+
+// Returns true if the dispatch must be ignored for now: the due time is still running here (a clone or
+// malicious node may have reported it lost), is too far ahead, or too many unstarted results are stored.
+static bool has_to_wait(const struct takeovers *takeovers, const struct job *job,
+                        const struct ledger_claim *claim)
+{
+    const struct self *self = takeovers->self;
+    const struct known_key key = known_key_of(&claim->occurrence, claim->occurrence.due_ms);
+    const struct known_due *due = known_find(&job->attempts, &key);
+    return (due && takeover_is_running_here(takeovers, due)) ||
+           (clock_is_sure(self) && claim->occurrence.due_ms > clock_horizon_ms(self)) ||
+           count_unstarted(job, &self->id) >= EXECUTOR_UNSTARTED_COUNT_MAX;
+}
+
+// Handles START or CANCEL. A missing record may still arrive and the owner repeats the dispatch, so a failure
+// is reported only once the dispatch is marked overdue.
+static void handle_dispatch(struct takeovers *takeovers, struct job *job,
+                            const struct message_dispatch *message)
+{
+    const struct ledger_claim *claim = &message->claim;
+    bool is_current = is_from_owner(takeovers, job, claim),
+         is_cancel = message->kind == MESSAGE_DISPATCH_CANCEL;
+    const char *obstacle = find_obstacle(takeovers, job, message);
+    if (has_begun(takeovers, job, claim)) {
+        if (is_current && is_cancel)
+            runs_cancel(takeovers->runs, job->name, &claim->run);
+    } else if (!is_current || claim->executor_generation != takeovers->self->announced) {
+        if (message->is_overdue || ledger_epoch_compare(&claim->epoch, &job->tenure.promised) < 0)
+            send_reply(takeovers, message, MESSAGE_DISPATCH_REFUSED);
+    } else if (has_to_wait(takeovers, job, claim)) {
+        return;
+    } else if (is_cancel) {
+        close_unstarted(takeovers, job, claim,
+                        &(struct ledger_result){.status = LEDGER_CANCELLED,
+                                                .reason = REASON_CONST(CANCELLED_BEFORE_START)});
+    } else if (!obstacle) {
+        accept_attempt(takeovers, job, message);
+    } else if (message->is_overdue) {
+        close_unstarted(takeovers, job, claim,
+                        &(struct ledger_result){.status = LEDGER_LOST, .reason = obstacle});
+    }
+}
+
+bool executor_receive(struct takeovers *takeovers, const struct node_id *from, struct bytes body)
+{
+    struct message_dispatch message;
+    if (message_dispatch_decode(body, &message))
+        return false;
+    const struct ledger_claim *claim = &message.claim;
+    const struct self *self = takeovers->self;
+    struct job *job = jobs_find(takeovers->jobs, claim->occurrence.job);
+    if (!self->is_ready || !job || !job->row || job->life != claim->occurrence.life ||
+        !is_valid_claim(job, claim))
+        return true;
+    if (message.kind != MESSAGE_DISPATCH_OFFER && message.kind != MESSAGE_DISPATCH_START &&
+        message.kind != MESSAGE_DISPATCH_CANCEL) {
+        if (node_id_equal(from, &claim->executor) && handover_on_reply(takeovers->schedule, job, &message))
+            takeover_repeat(takeovers, job);
+        return true;
+    }
+    if (!node_id_equal(from, &claim->epoch.node) || !node_id_equal(&claim->executor, &self->id) ||
+        !jobs_runs_on(takeovers->jobs, job, from) ||
+        self->now_ms < takeovers->fleet->returned_ms + EXECUTOR_AWAKE_MS)
+        return true;
+    if (is_ranked(takeovers, job, from))
+        takeover_note_epoch(takeovers, job, &claim->epoch);
+    if (message.kind == MESSAGE_DISPATCH_OFFER)
+        handle_offer(takeovers, job, &message);
+    else
+        handle_dispatch(takeovers, job, &message);
+    return true;
+}

@@ -1,0 +1,156 @@
+#include "node/core/query/peer_reply.h"
+
+#include "gossip/gossip.h"
+#include "node/core/api/api.h"
+#include "node/core/query/pending_answer.h"
+#include "node/core/event.h"
+#include "node/core/ingest/ledger_receive.h"
+#include "node/core/membership/fleet.h"
+#include "node/core/state/self.h"
+#include "proto/base/arena.h"
+#include "proto/base/ids.h"
+#include "proto/base/limits.h"
+#include "proto/peer/message.h"
+
+#include <string.h>
+
+// Stops waiting for the peer at index `at`. The answer continues once no peer is left.
+static void finish_peer(struct api *api, size_t at, bool has_failed)
+{
+    const struct ask_peer peer = api->answers->peers[at];
+    api->answers->peers[at] = api->answers->peers[--api->answers->peer_count];
+    api_peer_done(api, peer.query, has_failed ? fleet_node_name(api->fleet, &peer.node) : NULL);
+}
+
+void told_tick(struct api *api)
+{
+    for (size_t i = api->answers->peer_count; i-- > 0;)
+        if (i < api->answers->peer_count && answer_is_late(api->answers, api->answers->peers[i].query))
+            finish_peer(api, i, true);
+}
+
+void told_disconnected(struct api *api, const struct node_id *node)
+{
+    for (size_t i = api->answers->peer_count; i-- > 0;)
+        if (i < api->answers->peer_count && node_id_equal(&api->answers->peers[i].node, node))
+            finish_peer(api, i, true);
+}
+
+// --- replies ---
+
+struct source {
+    struct api *api;
+    uint64_t query;
+    const struct node_id *from;
+};
+
+static void accept_row(void *context, const struct event_row *row)
+{
+    const struct source *source = context;
+    api_row(source->api, source->query, row, source->from);
+}
+
+static size_t find_peer(const struct api *api, uint64_t query, const struct node_id *node)
+{
+    for (size_t i = 0; i < api->answers->peer_count; i++)
+        if (api->answers->peers[i].query == query && node_id_equal(&api->answers->peers[i].node, node))
+            return i;
+    return SIZE_MAX;
+}
+
+// Accepts an event-log entry from a peer. A peer may report only its own entries.
+static void accept_log_entry(const struct source *source, const struct message_story *story)
+{
+    char namespace_name[NAME_ROOM], name[NAME_ROOM];
+    if (!node_id_equal(&story->node, source->from) ||
+        (story->job[0] && !(strchr(story->job, '/') && name_split_job(story->job, namespace_name, name)))) {
+        source->api->self->rejected++;
+        return;
+    }
+    struct event_row row = {.kind = EVENT_ROW_STORY};
+    row.is.story = (struct event_story){
+        .occurrence = story->occurrence, .stamp = story->stamp, .node = story->node, .what = story->what};
+    memcpy(row.is.story.job, story->job, sizeof row.is.story.job);
+    api_row(source->api, source->query, &row, source->from);
+}
+
+static void accept_live_run(struct api *api, uint64_t query, const struct run_id *run, int64_t started_ms)
+{
+    struct answer *answer = answer_find(api->answers, query);
+    if (!answer || answer->live_count == LIMIT_RUNNING_COUNT_MAX)
+        return;
+    answer->live = base_resize(answer->live, answer->live_count + 1, sizeof *answer->live);
+    answer->live[answer->live_count++] = (struct answer_live_run){*run, started_ms};
+}
+
+// Marks a node that a peer reported offline as unreachable, unless this node's own gossip knows the node.
+static void accept_offline(struct api *api, uint64_t query, const struct node_id *id)
+{
+    struct answer *answer = answer_find(api->answers, query);
+    const struct directory_node *node = directory_find(&api->self->directory, id);
+    if (answer && node && !node->is_revoked && !gossip_find(api->fleet->gossip, id))
+        answer_unreachable(answer, node->name);
+}
+
+// Applies a reply to a history or status query.
+static void apply_rows(struct api *api, const struct message_reply *reply, const struct node_id *from)
+{
+    struct source source = {api, reply->number, from};
+    for (size_t i = 0; i < reply->envelopes.count; i++)
+        if (!ledger_receive_read(api->self, reply->envelopes.items[i], accept_row, &source))
+            api->self->rejected++;
+    for (size_t i = 0; i < reply->log_entry_count; i++)
+        accept_log_entry(&source, &reply->log_entries[i]);
+    for (size_t i = 0; i < reply->live_count; i++)
+        accept_live_run(api, reply->number, &reply->live[i], reply->live_started_ms[i]);
+    for (size_t i = 0; i < reply->latest_count; i++)
+        api_latest(api, reply->number, &reply->latest[i]);
+    for (size_t i = 0; i < reply->offline_count; i++)
+        accept_offline(api, reply->number, &reply->offline[i]);
+}
+
+// Applies a reply to a query of this type. Returns true if no further reply is expected from that node.
+static bool apply_reply(struct api *api, uint8_t type, const struct message_reply *reply,
+                        const struct node_id *from)
+{
+    struct answer *answer = answer_find(api->answers, reply->number);
+    if (!answer)
+        return reply->done;
+    switch (type) {
+    case MESSAGE_QUERY_QUEUE:
+        api_queue_received(api, answer, &reply->queue, from);
+        return true;
+    case MESSAGE_QUERY_METRICS:
+        api_metrics_received(api, answer, &reply->metrics, from);
+        return true;
+    case MESSAGE_QUERY_PREFLIGHT:
+        api_look_received(api, answer, reply->preflight_problem, from);
+        return true;
+    default:
+        apply_rows(api, reply, from);
+        return reply->done;
+    }
+}
+
+bool told_received(struct api *api, const struct node_id *from, struct bytes body)
+{
+    CLEANUP(arena_deinit) struct arena arena = {0};
+    struct message_reply reply;
+    bool is_well_formed = message_reply_decode(body, &arena, &reply) == 0;
+    size_t at = is_well_formed ? find_peer(api, reply.number, from) : SIZE_MAX;
+    if (at != SIZE_MAX && apply_reply(api, api->answers->peers[at].type, &reply, from) &&
+        (at = find_peer(api, reply.number, from)) != SIZE_MAX)
+        finish_peer(api, at, false);
+    return is_well_formed;
+}
+
+bool told_unsupported(struct api *api, const struct node_id *from, struct bytes body)
+{
+    struct message_unsupported rejected;
+    if (message_unsupported_decode(body, &rejected))
+        return false;
+    const size_t at = find_peer(api, rejected.number, from);
+    if (at != SIZE_MAX && api->answers->peers[at].type == rejected.type)
+        finish_peer(api, at, true);
+    return true;
+}

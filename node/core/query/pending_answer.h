@@ -1,0 +1,198 @@
+// pending_answer.h - client requests whose replies are still pending.
+//
+// A request that cannot be answered from memory (api/api.h) is kept here until its rows arrive, the awaited
+// event happens, or the client disconnects. Lower modules call in when a run ends, a log grows or an
+// occurrence is decided. The node's own queries about retired schedules (ingest/retired_schedules.h) use the same
+// mechanism.
+#ifndef NODE_CORE_QUERY_PENDING_ANSWER_H
+#define NODE_CORE_QUERY_PENDING_ANSWER_H
+
+#include "node/core/query/subscriptions.h"
+#include "node/ledger/history.h"
+#include "proto/base/base.h"
+#include "proto/base/bytes.h"
+#include "proto/local/control.h"
+#include "proto/base/heap.h"
+#include "proto/base/ids.h"
+#include "proto/base/name.h"
+
+struct event_row;
+struct history_page;
+
+enum answer_stage {
+    ANSWER_GATHERING,     // receiving rows
+    ANSWER_SEGMENTS,      // receiving a page of run output
+    ANSWER_SENDING,       // sending a page of run output to a slow client
+    ANSWER_FOLLOWING,     // streaming the output of a local run in progress
+    ANSWER_WAITING,       // waiting for a manual run, with periodic polling
+    ANSWER_POLLING,       // following the output of a remote run by polling once per second
+    ANSWER_LISTING,       // sending the job list, a batch per step
+    ANSWER_PAGING,        // sorting and sending a page of runs, a batch per step
+    ANSWER_STORING,       // waiting for records to become durable
+    ANSWER_DRAINING,      // waiting until this node owns and runs no jobs
+    ANSWER_REJOINING,     // waiting for a reply from the address that the user gave
+    ANSWER_FINDING_PEER,  // looking for a peer to notify that this node is leaving
+    ANSWER_HANDING_OVER,  // waiting until peers have copies of this node's records
+    ANSWER_LEAVING,       // waiting for the leave announcement to spread
+    ANSWER_METRICS_QUERY, // querying nodes for metrics, a batch per step
+    ANSWER_METRICS_SEND,  // sending the collected metrics, a batch per step
+    ANSWER_STAGE_COUNT,
+};
+
+struct answer_list {            // filter and progress of a job listing (api/api_list.c)
+    char search[NAME_JOB_ROOM]; // search text, in upper case
+    char after[NAME_JOB_ROOM];
+    char last[NAME_JOB_ROOM]; // name of the last job examined
+    bool failed, conflicts, paused;
+    struct node_id *owners; // owned; owners to filter by, or empty for any owner
+    size_t owner_count;
+    struct heap soonest; // indexes of the matching jobs not sent yet; used if at_ms is set
+    struct control_tally tally;
+    uint32_t sent_count;
+};
+
+struct answer_source { // a node that is queried for metrics
+    struct node_id node;
+    uint64_t query_ms;         // monotonic time of the next query, or UINT64_MAX if none is planned
+    char after[NAME_JOB_ROOM]; // name of the last job that the node has reported
+    bool has_answered;         // the node's reply is complete
+};
+
+struct answer_job_status { // a job's status, merged from the nodes' metrics replies
+    int64_t good_ms, bad_ms;
+    uint32_t tag; // hash of the job name, or 0 if the entry is unused
+    uint16_t failing_count;
+    uint8_t status; // enum ledger_status of the latest failure
+};
+
+struct answer_metrics {
+    struct answer_source *sources; // owned
+    size_t source_count, source_capacity;
+    size_t next_source;                 // index of the next source to query
+    struct answer_job_status *statuses; // owned, indexed by job index
+    size_t status_count;
+    uint64_t end_ms; // monotonic deadline for collecting metrics
+    bool has_jobs;
+};
+
+struct answer {
+    uint64_t client;
+    uint64_t query; // id of the query in progress, or 0 if none
+    enum control_request_kind kind;
+    enum answer_stage stage;
+    char job[NAME_JOB_ROOM];
+    char run_prefix[2 * RUN_ID_SIZE + 1];
+    struct run_id run;
+    struct hash cause; // WAIT: the run request; WHY: the occurrence; BACKUP: the last record sent
+    int64_t at_ms;
+    uint32_t limit, next_segment;
+    bool failed, duplicates, follow, local, keepers;
+    bool run_is_known;              // LOGS: the run id has been resolved
+    uint64_t output_bytes;          // LOGS: total output size, if the run's result is known
+    size_t unread_bytes;            // output bytes sent since the client last caught up
+    bool is_behind;                 // FOLLOWING: the disk holds output that has not been sent
+    size_t waiting;                 // number of sources (local disk, peers) that have not finished replying
+    uint64_t deadline_ms;           // monotonic time after which silent peers are listed as unreachable
+    uint64_t poll_ms;               // monotonic time of the next poll, or 0 if none is planned
+    char (*unreachable)[NAME_ROOM]; // owned
+    size_t unreachable_count;
+    struct answer_live_run *live; // owned; runs in progress on other nodes
+    size_t live_count;
+    struct answer_segment *segments; // owned; output segments of the current page, from all sources
+    size_t segment_count, segment_capacity;
+    struct history gather;
+    struct history_page *page; // owned; replaces `gather` for a time window, whose lower bound is at_ms
+    int64_t next_ms;           // position of the next page, or 0 if this is the last
+    bool is_truncated;         // truncated: one millisecond had more runs than fit on a page
+    struct answer_line *lines; // owned; event-log entries for `why`
+    size_t line_count, line_capacity;
+    uint64_t ticket;          // STORING: ticket of the last write to wait for
+    struct control_put *puts; // owned; texts are owned copies
+    size_t put_count;
+    struct answer_metrics metrics;
+    struct answer_list *list; // owned; used by JOBS requests, and by OWNER requests without a job
+};
+
+struct answer_live_run {
+    struct run_id run;
+    int64_t started_ms;
+};
+
+struct answer_segment {
+    uint32_t index;
+    uint64_t offset;
+    int64_t at_ms;
+    uint8_t stream;
+    struct buffer data; // owned
+};
+
+struct answer_line {
+    int64_t at_ms;
+    uint64_t stamp;
+    struct node_id node;
+    bool is_node_wide;    // the entry is about the node rather than a job
+    char *what;           // owned
+    char *job;            // owned; job name, or NULL for the job of the request
+    struct node_id about; // the other node that the entry mentions, or zero if none
+};
+
+enum {
+    ANSWER_LOGS_PAGE = 64,               // output segments per query
+    ANSWER_LOGS_UNREAD_MAX = 256 * 1024, // sending pauses when the client has this many unread bytes
+    ASK_TIMEOUT_MS = 2000, // peers silent for this long are listed as unreachable (query/peer_query.h)
+};
+
+struct ask_peer {   // a queried peer whose reply is not complete yet
+    uint64_t query; // query id of the pending request
+    struct node_id node;
+    uint8_t type; // enum message_type of the query that was sent
+};
+
+struct answers {
+    struct self *self;
+    struct answer **items; // owned
+    size_t count, capacity;
+    struct ask_peer *peers; // owned
+    size_t peer_count, peer_capacity;
+    struct watch watch;
+};
+
+void answers_deinit(struct answers *answers);
+struct answer *answer_new(struct answers *answers, uint64_t client, const struct control_request *request);
+struct answer *answer_find(const struct answers *answers,
+                           uint64_t query);                      // NULL if the request has ended
+void answer_end(struct answers *answers, struct answer *answer); // removes and frees the request
+// Ends the requests of a disconnected client, except a `leave` that was already announced to peers.
+void answer_client_gone(struct answers *answers, uint64_t client);
+// Returns true while a `leave` request is pending, during which this node should accept no new work.
+bool answer_is_leaving(const struct answers *answers);
+bool answer_is_live(const struct answer *answer, const struct run_id *run); // true if the run is in progress
+
+void answer_unreachable(struct answer *answer, const char *name); // adds a node to the unreachable list
+// Returns true if the query has passed its deadline or no longer exists.
+bool answer_is_late(const struct answers *answers, uint64_t query);
+
+// Sends one reply to a client.
+void answer_reply(struct answers *answers, uint64_t client, struct control_reply *reply);
+// Sends the final reply to a client, with an exit status and a message that may be empty.
+void answer_last(struct answers *answers, uint64_t client, uint32_t exit_status, const char *format, ...)
+    PRINTF_LIKE(4, 5);
+// Like answer_last(), but also removes and frees the request.
+void answer_close(struct answers *answers, struct answer *answer, uint32_t exit_status, const char *format,
+                  ...) PRINTF_LIKE(4, 5);
+// Ends the request and lists the unreachable nodes. If there are any, exit status 0 becomes 5.
+void answer_finish(struct answers *answers, struct answer *answer, uint32_t exit_status);
+// Like answer_finish(), but exits with status 0 even if some nodes were unreachable.
+void answer_finish_anyway(struct answers *answers, struct answer *answer);
+
+// Notifications for requests that follow output or wait for a run.
+void answer_run_ended(struct answers *answers, const struct run_id *run);
+void answer_cause_settled(struct answers *answers, const struct hash *cause); // ignores a zero cause
+void answer_log_grew(struct answers *answers, const struct ledger_segment *segments, size_t count);
+
+// Adds an output segment from any node to the page being collected.
+void answer_logs_row(struct answer *answer, const struct event_row *row);
+// Sends the collected output segments to the client, in order.
+void answer_reply_page(struct answers *answers, struct answer *answer);
+
+#endif

@@ -1,0 +1,122 @@
+#include "node/core/replication/provisional_results.h"
+
+#include "node/core/effect.h"
+#include "node/ledger/attempts.h"
+#include "node/ledger/row.h"
+#include "node/core/membership/fleet.h"
+#include "node/core/replication/ledger.h"
+#include "node/core/replication/replication.h"
+#include "node/core/clock/clock_trust.h"
+#include "node/core/state/outbox.h"
+#include "node/core/state/self.h"
+#include "node/core/transport/links.h"
+#include "proto/peer/message.h"
+#include "proto/base/sorted.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+void provisional_deinit(struct provisional *provisional)
+{
+    for (size_t i = 0; i < provisional->count; i++)
+        buffer_deinit(&provisional->items[i].envelope);
+    free(provisional->items);
+    *provisional = (struct provisional){0};
+}
+
+void provisional_send(struct ledger *ledger, enum envelope_kind kind, struct bytes body, const char *job)
+{
+    struct node_id holders[REPLICATION_HOLDER_MAX];
+    size_t count = replication_find_holders(ledger, &job, 1, holders);
+    CLEANUP(buffer_deinit) struct buffer envelope = {0}, message = {0};
+    if (!count)
+        return;
+    envelope_sign(&ledger->self->signer, kind, body, &envelope);
+    struct bytes item = buffer_view(&envelope);
+    message_list_encode(&item, 1, &message);
+    for (size_t i = 0; i < count; i++)
+        if (fleet_is_counted(ledger->fleet, &holders[i]))
+            links_send(ledger->net, &holders[i], MESSAGE_PROVISIONAL, buffer_view(&message));
+}
+
+static void remove_item(struct provisional *provisional, size_t at)
+{
+    buffer_deinit(&provisional->items[at].envelope);
+    SORTED_REMOVE(provisional->items, provisional->count, at);
+}
+
+static void write_item(struct ledger *ledger, size_t at)
+{
+    const struct provisional_item *item = &ledger->provisional.items[at];
+    const struct effect_write write = {.kind = EFFECT_WRITE_LEDGER,
+                                       .is_foreign = true,
+                                       .class = EFFECT_WRITE_MUST,
+                                       .record = item->id,
+                                       .record_kind = item->envelope.data[0],
+                                       .signer = item->signer,
+                                       .envelope = buffer_view(&item->envelope)};
+    const char *job = item->occurrence.job;
+    ledger->self->clock.has_future |= item->occurrence.due_ms > ledger->self->wall_ms + CLOCK_BACK_MS;
+    const struct directory_node *signer = directory_find(&ledger->self->directory, &item->signer);
+    if (!signer || !signer->is_purged) {
+        outbox_write(&ledger->self->outbox, &write);
+        replication_record(ledger, &item->id, write.envelope, &job, 1);
+    }
+    remove_item(&ledger->provisional, at);
+}
+
+void provisional_add(struct ledger *ledger, const struct event_row *row)
+{
+    struct provisional *provisional = &ledger->provisional;
+    for (size_t i = 0; i < provisional->count; i++)
+        if (hash_equal(&provisional->items[i].id, &row->record))
+            return;
+    if (provisional->count == PROVISIONAL_COUNT_MAX)
+        write_item(ledger, 0);
+    struct provisional_item *item = APPEND(provisional->items, provisional->count, provisional->capacity);
+    *item = (struct provisional_item){.kind = row->kind,
+                                      .id = row->record,
+                                      .signer = row->signer,
+                                      .status = row_status(row),
+                                      .occurrence = *row_occurrence(row),
+                                      .until_ms = ledger->self->now_ms + PROVISIONAL_MS};
+    buffer_add(&item->envelope, row->envelope.data, row->envelope.size);
+}
+
+// Returns true if `row` replaces the provisional item. A lower status does not: a node that lost power just
+// after a successful run reports `lost`, and the provisional result is then the only record of the success.
+static bool covers(const struct event_row *row, const struct provisional_item *item)
+{
+    if (row->kind != item->kind || !node_id_equal(&row->signer, &item->signer) ||
+        (row->kind == EVENT_ROW_RESULT && row_status(row) < item->status))
+        return false;
+    return known_series_overlap(row_occurrence(row), row_last_due_ms(row), &item->occurrence,
+                                item->occurrence.due_ms);
+}
+
+void provisional_forget(struct ledger *ledger, const struct event_row *row)
+{
+    for (size_t i = ledger->provisional.count; i-- > 0;)
+        if (covers(row, &ledger->provisional.items[i]))
+            remove_item(&ledger->provisional, i);
+}
+
+void provisional_write_job(struct ledger *ledger, const char *job)
+{
+    for (size_t i = 0; i < ledger->provisional.count;)
+        if (strcmp(ledger->provisional.items[i].occurrence.job, job) == 0)
+            write_item(ledger, i);
+        else
+            i++;
+}
+
+void provisional_tick(struct ledger *ledger)
+{
+    for (size_t i = 0; i < ledger->provisional.count;) {
+        const struct provisional_item *item = &ledger->provisional.items[i];
+        if (ledger->self->now_ms >= item->until_ms || fleet_is_gone(ledger->fleet, &item->signer))
+            write_item(ledger, i);
+        else
+            i++;
+    }
+}

@@ -1,0 +1,244 @@
+#include "node/core/run/coalesce_results.h"
+
+#include "node/core/job/jobs.h"
+#include "node/ledger/attempts.h"
+#include "node/core/replication/ledger_writer.h"
+#include "node/core/replication/provisional_results.h"
+#include "node/core/run/local_runs.h"
+#include "node/core/state/self.h"
+#include "proto/record/envelope.h"
+#include "proto/base/sorted.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+static void verdict_free(struct coalesce_verdict *held)
+{
+    free((char *)(uintptr_t)held->verdict.reason);
+}
+
+void coalesce_deinit(struct coalesce *held)
+{
+    for (size_t i = 0; i < held->verdict_count; i++)
+        verdict_free(&held->verdicts[i]);
+    free(held->verdicts);
+    free(held->results);
+    *held = (struct coalesce){0};
+}
+
+uint64_t coalesce_step_ms(const struct job *job, const struct known_key *key)
+{
+    bool is_of_schedule = key->schedule_version == job->spec.schedule_version &&
+                          key->trigger < job->trigger_count && hash_is_zero(&key->cause) &&
+                          !jobs_is_task(job, &key->target);
+    return is_of_schedule ? job->triggers[key->trigger].block_step_ms : 0;
+}
+
+static void start_timer(struct runs *runs)
+{
+    if (!runs->held.result_count && !runs->held.verdict_count)
+        runs->held.since_ms = runs->self->now_ms;
+}
+
+// --- results ---
+
+static bool fits_distance(int64_t from_ms, int64_t to_ms)
+{
+    return from_ms <= to_ms && to_ms - from_ms <= UINT32_MAX;
+}
+
+static bool is_uneventful(const struct ledger_result *result)
+{
+    return result->status == LEDGER_OK && result->attempt == 1 && result->exit_code == 0 &&
+           result->signal == 0 && result->output_bytes == 0 && hash_is_zero(&result->log) &&
+           !result->reason[0] && fits_distance(result->occurrence.due_ms, result->started_ms) &&
+           fits_distance(result->started_ms, result->ended_ms);
+}
+
+static int by_due_time(const void *a, const void *b)
+{
+    const struct ledger_result *left = &((const struct coalesce_result *)a)->result;
+    const struct ledger_result *right = &((const struct coalesce_result *)b)->result;
+    int order = known_series_compare(&left->occurrence, &right->occurrence);
+    if (!order)
+        order = (left->generation > right->generation) - (left->generation < right->generation);
+    if (!order)
+        order = (left->occurrence.due_ms > right->occurrence.due_ms) -
+                (left->occurrence.due_ms < right->occurrence.due_ms);
+    return order ? order : memcmp(&left->run, &right->run, sizeof left->run);
+}
+
+static bool follows(const struct coalesce_result *end, const struct coalesce_result *first, uint32_t count)
+{
+    return count < LIMIT_CLAIM_COUNT_MAX &&
+           known_series_compare(&end->result.occurrence, &first->result.occurrence) == 0 &&
+           end->result.generation == first->result.generation && end->step_ms == first->step_ms &&
+           hash_equal(&end->result.definition, &first->result.definition) &&
+           end->result.occurrence.due_ms ==
+               first->result.occurrence.due_ms + (int64_t)(count * first->step_ms);
+}
+
+// Writes a sequence of adjacent results as one range and returns its length.
+static uint32_t write_range(struct runs *runs, const struct coalesce_result *ends, size_t end_count)
+{
+    uint32_t late_ms[LIMIT_CLAIM_COUNT_MAX], took_ms[LIMIT_CLAIM_COUNT_MAX];
+    assert(end_count > 0 && ends[0].step_ms > 0);
+    struct ledger_result range = ends[0].result;
+    uint32_t count = 1;
+    for (; count < end_count && follows(&ends[count], &ends[0], count); count++) {
+        const struct ledger_result *result = &ends[count].result;
+        late_ms[count - 1] = (uint32_t)(result->started_ms - result->occurrence.due_ms);
+        took_ms[count - 1] = (uint32_t)(result->ended_ms - result->started_ms);
+    }
+    if (count > 1) {
+        range.count = count;
+        range.step_ms = ends[0].step_ms;
+        range.late_ms = late_ms;
+        range.took_ms = took_ms;
+    }
+    ledger_writer_write_result(runs->ledger, &range);
+    for (uint32_t i = 0; i < count; i++)
+        runs_result_queued(runs, &ends[i].result.run);
+    return count;
+}
+
+// Moves the results of `job` (all jobs if "") to the end of the buffer. Returns the number of other results.
+static size_t partition_results(struct coalesce *held, const char *job)
+{
+    size_t kept = 0;
+    for (size_t i = 0; job[0] && i < held->result_count; i++) {
+        if (strcmp(held->results[i].result.occurrence.job, job) == 0)
+            continue;
+        const struct coalesce_result end = held->results[i];
+        held->results[i] = held->results[kept];
+        held->results[kept++] = end;
+    }
+    return kept;
+}
+
+static void write_results(struct runs *runs, const char *job)
+{
+    struct coalesce *held = &runs->held;
+    if (!held->result_count)
+        return;
+    size_t kept = partition_results(held, job), count = held->result_count - kept;
+    struct coalesce_result *ends = &held->results[kept];
+    qsort(ends, count, sizeof *ends, by_due_time);
+    for (size_t i = 0; i < count;)
+        i += write_range(runs, &ends[i], count - i);
+    held->result_count = kept;
+}
+
+static void send_result(struct runs *runs, const struct ledger_result *result)
+{
+    CLEANUP(buffer_deinit) struct buffer body = {0};
+    ledger_results_encode(result, 1, &body);
+    provisional_send(runs->ledger, ENVELOPE_RESULT, buffer_view(&body), result->occurrence.job);
+}
+
+bool coalesce_result(struct runs *runs, struct job *job, const struct ledger_result *result)
+{
+    struct coalesce *held = &runs->held;
+    struct known_key key = known_key_of(&result->occurrence, result->occurrence.due_ms);
+    uint64_t step_ms = job->tenure.role == TENURE_OWNER ? coalesce_step_ms(job, &key) : 0;
+    if (job->tenure.role != TENURE_OWNER)
+        runs->batch_ms = 0; // a new owner must get this result before our reply that the run is over
+    if (!step_ms || !is_uneventful(result)) {
+        write_results(runs, job->name);
+        coalesce_write_verdicts(runs, job->name);
+        return false;
+    }
+    start_timer(runs);
+    struct coalesce_result *end = APPEND(held->results, held->result_count, held->result_capacity);
+    *end = (struct coalesce_result){.result = *result, .step_ms = step_ms};
+    end->result.reason = "";
+    send_result(runs, &end->result);
+    if (held->result_count >= COALESCE_END_COUNT_MAX)
+        coalesce_write_all(runs);
+    return true;
+}
+
+// --- skip records ---
+
+static bool extends_range(const struct coalesce_verdict *held, const struct ledger_verdict *verdict,
+                          uint64_t step_ms)
+{
+    return held->step_ms == step_ms && held->verdict.status == verdict->status &&
+           known_series_compare(&held->verdict.occurrence, &verdict->occurrence) == 0 &&
+           verdict->occurrence.due_ms == held->verdict.last_due_ms + (int64_t)step_ms &&
+           strcmp(held->verdict.reason, verdict->reason) == 0;
+}
+
+static void write_verdict(struct runs *runs, size_t at)
+{
+    struct coalesce *held = &runs->held;
+    ledger_writer_write_verdict(runs->ledger, &held->verdicts[at].verdict);
+    verdict_free(&held->verdicts[at]);
+    SORTED_REMOVE(held->verdicts, held->verdict_count, at);
+}
+
+static void send_skip(struct runs *runs, const struct ledger_verdict *verdict)
+{
+    CLEANUP(buffer_deinit) struct buffer body = {0};
+    ledger_verdicts_encode(verdict, 1, &body);
+    provisional_send(runs->ledger, ENVELOPE_VERDICT, buffer_view(&body), verdict->occurrence.job);
+}
+
+void coalesce_verdict(struct runs *runs, const struct ledger_verdict *verdict, uint64_t step_ms)
+{
+    struct coalesce *held = &runs->held;
+    assert(verdict->count == 1);
+    if (!step_ms) {
+        ledger_writer_write_verdict(runs->ledger, verdict);
+        return;
+    }
+    send_skip(runs, verdict);
+    for (size_t i = 0; i < held->verdict_count; i++) {
+        struct ledger_verdict *stretch = &held->verdicts[i].verdict;
+        if (!extends_range(&held->verdicts[i], verdict, step_ms))
+            continue;
+        stretch->last_due_ms = verdict->last_due_ms;
+        stretch->at_ms = verdict->at_ms;
+        stretch->count++;
+        return;
+    }
+    if (held->verdict_count >= COALESCE_VERDICT_COUNT_MAX)
+        coalesce_write_all(runs);
+    start_timer(runs);
+    struct coalesce_verdict *added = APPEND(held->verdicts, held->verdict_count, held->verdict_capacity);
+    *added = (struct coalesce_verdict){.verdict = *verdict, .step_ms = step_ms};
+    added->verdict.reason = base_copy_text(verdict->reason);
+}
+
+void coalesce_write_verdicts(struct runs *runs, const char *job)
+{
+    for (size_t i = runs->held.verdict_count; i-- > 0;)
+        if (!job[0] || strcmp(runs->held.verdicts[i].verdict.occurrence.job, job) == 0)
+            write_verdict(runs, i);
+}
+
+// --- flushing ---
+
+void coalesce_write_job(struct runs *runs, const char *job)
+{
+    write_results(runs, job);
+    coalesce_write_verdicts(runs, job);
+    runs->batch_ms = 0;
+}
+
+void coalesce_write_all(struct runs *runs)
+{
+    coalesce_write_job(runs, "");
+}
+
+void coalesce_tick(struct runs *runs)
+{
+    if (coalesce_deadline_ms(runs) <= runs->self->now_ms)
+        coalesce_write_all(runs);
+}
+
+uint64_t coalesce_deadline_ms(const struct runs *runs)
+{
+    const struct coalesce *held = &runs->held;
+    return held->result_count || held->verdict_count ? held->since_ms + COALESCE_MS : UINT64_MAX;
+}

@@ -1,0 +1,67 @@
+// coalesce_results.h - coalesces the results of high-frequency jobs, buffering them briefly to write them as ranges.
+//
+//                                              after 10 s, when full, or on demand
+//   result or ---------> buffered with others ------------------------------------> one ledger item
+//   skip record          of the same job                                            per range
+//
+// For a trigger with a period below COALESCE_PERIOD_MS, uneventful results (`ok`, no output, first attempt)
+// and skip records are not written individually. They wait for at most COALESCE_MS; then adjacent ones are
+// merged and all jobs are written together. Any other result is written at once and flushes its job's buffer.
+// A query, a takeover or a loss of ownership also flushes first, so buffering never delays a reader.
+//
+// A crash loses nothing. A result is acknowledged to the runner only once it is durable, so the runner
+// repeats it to the next process, and a due time with a buffered skip record is still claimed. If the machine
+// dies, the replicas have provisional copies (replication/provisional_results.h).
+#ifndef NODE_CORE_RUN_COALESCE_RESULTS_H
+#define NODE_CORE_RUN_COALESCE_RESULTS_H
+
+#include "proto/record/ledger.h"
+
+struct job;
+struct known_key;
+struct runs;
+
+enum {
+    COALESCE_MS = 10 * 1000,
+    COALESCE_PERIOD_MS = 10 * 1000, // triggers with shorter periods are claimed in blocks
+    COALESCE_BLOCK_MS = 10 * 1000,  // duration of one such block
+    COALESCE_END_COUNT_MAX = 4096,  // buffer limit across all jobs; reaching it flushes everything
+    COALESCE_VERDICT_COUNT_MAX = 512,
+};
+
+struct coalesce_result {
+    struct ledger_result result; // covers one due time; its reason is ""
+    uint64_t step_ms;
+};
+
+struct coalesce_verdict {
+    struct ledger_verdict verdict; // its reason is an owned copy
+    uint64_t step_ms;
+};
+
+struct coalesce {
+    uint64_t since_ms;               // monotonic time at which the oldest item was buffered
+    struct coalesce_result *results; // owned
+    size_t result_count, result_capacity;
+    struct coalesce_verdict *verdicts; // owned; one entry per range
+    size_t verdict_count, verdict_capacity;
+};
+
+void coalesce_deinit(struct coalesce *held);
+
+// Returns the interval between the trigger's due times if its results are coalesced, otherwise 0.
+uint64_t coalesce_step_ms(const struct job *job, const struct known_key *key);
+// Buffers the result of a run that this node both owns and executed. Returns false, after flushing the job's
+// buffer, if the result cannot be coalesced and the caller must write it.
+bool coalesce_result(struct runs *runs, struct job *job, const struct ledger_result *result);
+// Buffers a skip record for one due time, or writes it at once if `step_ms` is 0.
+void coalesce_verdict(struct runs *runs, const struct ledger_verdict *verdict, uint64_t step_ms);
+
+// Flush one job, only its skip records, or all jobs. The items are signed at the end of the step.
+void coalesce_write_job(struct runs *runs, const char *job);
+void coalesce_write_verdicts(struct runs *runs, const char *job);
+void coalesce_write_all(struct runs *runs);
+void coalesce_tick(struct runs *runs);                  // flushes if due; call after every event
+uint64_t coalesce_deadline_ms(const struct runs *runs); // UINT64_MAX if nothing is buffered
+
+#endif

@@ -1,0 +1,220 @@
+#include "node/core/run/local_runs.h"
+
+#include "node/core/job/jobs.h"
+#include "node/core/clock/clock_trust.h"
+#include "node/core/state/outbox.h"
+#include "node/core/state/self.h"
+#include "proto/record/definition.h"
+#include "proto/base/sorted.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+static void run_free(struct run *run)
+{
+    log_deinit(&run->log);
+    free(run);
+}
+
+void runs_deinit(struct runs *runs)
+{
+    for (size_t i = 0; i < runs->count; i++)
+        run_free(runs->items[i]);
+    for (size_t i = 0; i < runs->end_count; i++)
+        free(runs->ends[i]);
+    free(runs->items);
+    free(runs->ends);
+    *runs = (struct runs){0};
+}
+
+static int compare(const void *element, const void *id)
+{
+    struct run *const *run = element;
+    return id_compare(&(*run)->id, id, sizeof(struct run_id));
+}
+
+static bool find(const struct runs *runs, const struct run_id *id, size_t *ret_at)
+{
+    return sorted_find(SORTED(runs->items, runs->count, compare), id, ret_at);
+}
+
+struct run *runs_find(const struct runs *runs, const struct run_id *id)
+{
+    size_t at;
+    return find(runs, id, &at) ? runs->items[at] : NULL;
+}
+
+static int compare_end(const void *element, const void *id)
+{
+    struct run_end *const *end = element;
+    return id_compare(&(*end)->id, id, sizeof(struct run_id));
+}
+
+static bool find_end(const struct runs *runs, const struct run_id *id, size_t *ret_at)
+{
+    return sorted_find(SORTED(runs->ends, runs->end_count, compare_end), id, ret_at);
+}
+
+bool runs_has(const struct runs *runs, const struct run_id *id)
+{
+    size_t at;
+    return runs_find(runs, id) || find_end(runs, id, &at);
+}
+
+struct run *runs_add(struct runs *runs, const struct run_id *id, struct job *job)
+{
+    size_t at;
+    bool found = find(runs, id, &at);
+    assert(!found);
+    struct run **place = SORTED_INSERT(runs->items, runs->count, runs->capacity, at);
+    struct run *run = base_alloc(1, sizeof *run);
+    run->id = *id;
+    snprintf(run->job, sizeof run->job, "%s", job->name);
+    run->life = job->life;
+    const struct definition *definition = jobs_definition(runs->jobs, job);
+    log_init(&run->log, id, job->name, definition ? definition->output_limit_bytes : 0);
+    *place = run;
+    job->run_count++;
+    return run;
+}
+
+void runs_uncount(struct job *job)
+{
+    assert(job->run_count > 0);
+    job->run_count--;
+}
+
+void runs_recount(const struct runs *runs, struct job *job)
+{
+    job->run_count = 0;
+    for (size_t i = 0; i < runs->count; i++)
+        job->run_count += runs->items[i]->life == job->life && strcmp(runs->items[i]->job, job->name) == 0;
+}
+
+void runs_remove(struct runs *runs, struct run *run)
+{
+    size_t at;
+    bool found = find(runs, &run->id, &at);
+    assert(found);
+    SORTED_REMOVE(runs->items, runs->count, at);
+    if (run->entry) {
+        runs->last_freed = runs_name_of(run);
+        queue_remove(&runs->jobs->queue, run->entry);
+    }
+    run_free(run);
+}
+
+struct run_name runs_name_of(const struct run *run)
+{
+    struct run_name name = {.priority = run->entry->params.priority};
+    memcpy(name.job, run->job, sizeof name.job);
+    return name;
+}
+
+void runs_signal(struct runs *runs, const struct run *run, enum frame_signal action)
+{
+    const struct frame frame = {.kind = FRAME_SIGNAL, .run = run->id, .action = action};
+    outbox_frame(&runs->self->outbox, &frame);
+}
+
+bool runs_is_future(const struct runs *runs, const struct known_key *key)
+{
+    return key->due_ms > runs->self->wall_ms + CLOCK_BACK_MS && hash_is_zero(&key->cause);
+}
+
+void runs_acknowledge(struct runs *runs, const struct run_id *ids, size_t count)
+{
+    for (size_t part; count; ids += part, count -= part) {
+        part = MIN_OF(count, (size_t)FRAME_ACK_COUNT_MAX);
+        const struct frame frame = {.kind = FRAME_ENDED_ACK, .data = bytes_of(ids->b, part * sizeof *ids)};
+        outbox_frame(&runs->self->outbox, &frame);
+    }
+}
+
+struct run *runs_find_query(const struct runs *runs, uint64_t query)
+{
+    for (size_t i = 0; i < runs->count; i++)
+        if (runs->items[i]->log.query == query)
+            return runs->items[i];
+    return NULL;
+}
+
+void runs_end(struct runs *runs, struct run *run)
+{
+    size_t at;
+    bool found = find_end(runs, &run->id, &at);
+    assert(!found);
+    struct run_end **place = SORTED_INSERT(runs->ends, runs->end_count, runs->end_capacity, at);
+    *place = base_alloc(1, sizeof **place);
+    **place = (struct run_end){.id = run->id, .ticket = RUNS_HELD};
+    runs_remove(runs, run);
+}
+
+void runs_result_queued(struct runs *runs, const struct run_id *id)
+{
+    size_t at;
+    bool found = find_end(runs, id, &at);
+    assert(found && runs->ends[at]->ticket == RUNS_HELD);
+    runs->ends[at]->ticket = RUNS_WRITTEN;
+}
+
+void runs_results_written(struct runs *runs, uint64_t ticket)
+{
+    for (size_t i = 0; i < runs->end_count; i++)
+        if (runs->ends[i]->ticket == RUNS_WRITTEN)
+            runs->ends[i]->ticket = ticket;
+}
+
+void runs_settled(struct runs *runs)
+{
+    AUTO_FREE struct run_id *ids = base_alloc(runs->end_count + 1, sizeof *ids);
+    size_t kept = 0, count = 0;
+    for (size_t i = 0; i < runs->end_count; i++) {
+        struct run_end *end = runs->ends[i];
+        if (end->ticket <= runs->self->settled_ticket) {
+            ids[count++] = end->id;
+            free(end);
+        } else {
+            runs->ends[kept++] = end;
+        }
+    }
+    runs->end_count = kept;
+    runs_acknowledge(runs, ids, count);
+    for (size_t i = 0; i < runs->count; i++)
+        if (!runs->items[i]->output_ended)
+            log_release(runs, &runs->items[i]->log, RUNS_RELEASE_BYTES);
+}
+
+uint64_t runs_deadline_ms(const struct runs *runs)
+{
+    if (runs->needs_resume)
+        return runs->self->now_ms;
+    int64_t limit_ms = INT64_MAX;
+    for (size_t i = 0; i < runs->count; i++) {
+        const struct run *run = runs->items[i];
+        if (run->limit_ms && !run->is_overdue && run->state == RUN_RUNNING)
+            limit_ms = MIN_OF(limit_ms, run->limit_ms);
+        if (run->state == RUN_STARTING || run->state == RUN_ENDED || log_is_waiting(&run->log) ||
+            (!run->output_ended && log_can_release(runs, &run->log)))
+            return MAX_OF(runs->tick_ms, runs->self->now_ms);
+    }
+    if (limit_ms == INT64_MAX)
+        return UINT64_MAX;
+    return MAX_OF(runs->tick_ms, runs->self->now_ms + (uint64_t)MAX_OF(limit_ms - runs->self->wall_ms, 0));
+}
+
+size_t runs_cancel(struct runs *runs, const char *job, const struct run_id *only)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < runs->count; i++) {
+        struct run *run = runs->items[i];
+        bool is_selected = only ? run_id_equal(&run->id, only) : strcmp(run->job, job) == 0;
+        if (!is_selected || run->state == RUN_ENDED)
+            continue;
+        run->is_cancelled = true;
+        runs_signal(runs, run, FRAME_TERM);
+        count++;
+    }
+    return count;
+}

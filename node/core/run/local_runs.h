@@ -1,0 +1,113 @@
+// local_runs.h - the runs executing on this node, from the START frame until their result is durable.
+//
+//            START            STARTED             ENDED           output ended          durable
+//   (none) --------> STARTING --------> RUNNING --------> ENDED ------------------> end -------> gone
+//                        | DENIED          ^
+//                        +--------> ENDED  |
+//                                          RUNNING: the runner reports live runs to a new network process
+//
+// The runner repeats ENDED until it is acknowledged, which happens once the result is on disk. Until then
+// only a small run_end remains of the run, since thousands may be waiting (see coalesce_results.h). This module only
+// holds state: scheduler/schedule.h decides what runs, and scheduler/run_events.h drives the transitions above.
+#ifndef NODE_CORE_RUN_LOCAL_RUNS_H
+#define NODE_CORE_RUN_LOCAL_RUNS_H
+
+#include "node/ledger/attempts.h"
+#include "node/core/run/coalesce_results.h"
+#include "node/core/run/output_log.h"
+#include "proto/local/runner_frame.h"
+#include "proto/base/ids.h"
+#include "proto/base/name.h"
+
+struct job;
+
+enum {
+    RUNS_RELEASE_BYTES = 4096, // stored output is released from the pipes at this size, or else on a tick
+};
+
+enum run_state { RUN_STARTING, RUN_RUNNING, RUN_ENDED };
+
+struct run_name { // identifies a run in messages about waiting in the queue
+    char job[NAME_JOB_ROOM];
+    uint8_t priority;
+};
+
+struct run {
+    struct run_id id;
+    char job[NAME_JOB_ROOM];
+    uint64_t life;
+    struct known_key key;
+    uint32_t attempt;
+    struct frame_start start;
+    enum run_state state;
+    int64_t started_ms;
+    uint64_t sent_ms; // monotonic time at which START was sent
+    bool output_ended;
+    bool is_cancelled;
+    bool is_frozen;        // the runner was told to freeze the run (scheduler/queue_dispatch.h)
+    bool was_held;         // a start condition blocked an earlier START (scheduler/condition.h)
+    int64_t ready_ms;      // earliest wall time at which the run could have started
+    int64_t limit_ms;      // wall time at which the run is stopped (scheduler/exit_policy.h), or 0 for never
+    bool is_overdue;       // limit_ms has passed and the runner was told to stop the run
+    struct frame ended;    // the ENDED or DENIED frame
+    uint64_t ended_now_ms; // monotonic time at which the run ended
+    struct log log;
+    struct queue_entry *entry;  // owned run queue entry, or NULL if there is none yet
+    struct run_name waited_for; // the run whose slot this one got; its job is "" if this run did not wait
+};
+
+struct run_end {
+    struct run_id id;
+    uint64_t ticket; // ticket of the write with the result, or RUNS_HELD or RUNS_WRITTEN before that
+};
+
+#define RUNS_HELD    UINT64_MAX       // the result is buffered by coalesce_results.h
+#define RUNS_WRITTEN (UINT64_MAX - 1) // the result will be signed at the end of this step
+
+struct runs {
+    struct self *self;
+    struct jobs *jobs;
+    struct ledger *ledger;
+    struct answers *answers;
+    struct causes *causes;
+    struct run **items; // owned, sorted by id
+    size_t count, capacity;
+    struct run_end **ends; // owned, sorted by id
+    size_t end_count, end_capacity;
+    bool needs_resume; // the runner refuses starts until RESUME
+    uint64_t tick_ms;  // monotonic time of the next periodic check of all runs
+    uint64_t batch_ms; // monotonic time until which results are batched (ledger_flush.h), or 0
+    struct coalesce held;
+    struct run_name last_freed; // the last run that freed a slot by ending or being frozen
+};
+
+void runs_deinit(struct runs *runs);
+struct run *runs_find(const struct runs *runs, const struct run_id *id); // NULL unless active on this node
+bool runs_has(const struct runs *runs, const struct run_id *id);         // true until the result is durable
+struct run *runs_find_query(const struct runs *runs, uint64_t query); // finds the run by its log's query id
+// Adds a run with a new id and counts it in job.run_count. Call runs_uncount() once its end is handled.
+struct run *runs_add(struct runs *runs, const struct run_id *id, struct job *job);
+void runs_uncount(struct job *job);
+// Recomputes job.run_count after the incarnation changed. Runs of other incarnations do not count, but an
+// earlier incarnation comes back if the operator who deleted it is revoked.
+void runs_recount(const struct runs *runs, struct job *job);
+void runs_remove(struct runs *runs, struct run *run);
+struct run_name runs_name_of(const struct run *run);
+void runs_signal(struct runs *runs, const struct run *run, enum frame_signal action);
+
+// Returns true if the due time is far in the future, meaning that it was triggered by a clock that was ahead.
+bool runs_is_future(const struct runs *runs, const struct known_key *key);
+// Asks the runner to stop `run`, or all runs of `job` if `run` is NULL. Returns the number of runs signaled.
+size_t runs_cancel(struct runs *runs, const char *job, const struct run_id *run);
+
+// Frees a finished run and keeps a run_end for it until its result is durable.
+void runs_end(struct runs *runs, struct run *run);
+void runs_result_queued(struct runs *runs, const struct run_id *id); // its result was passed to the writer
+// Assigns the write ticket to all results that were collected in this step.
+void runs_results_written(struct runs *runs, uint64_t ticket);
+void runs_settled(struct runs *runs); // call when more writes have become durable
+// Acknowledges ENDED frames, so that the runner stops repeating them.
+void runs_acknowledge(struct runs *runs, const struct run_id *ids, size_t count);
+uint64_t runs_deadline_ms(const struct runs *runs); // monotonic time, or UINT64_MAX if idle
+
+#endif

@@ -1,0 +1,350 @@
+#include "node/core/run/output_log.h"
+
+#include "node/core/query/pending_answer.h"
+#include "node/core/effect.h"
+#include "node/core/event.h"
+#include "node/core/replication/replication.h"
+#include "node/core/run/output_pattern.h"
+#include "node/core/run/local_runs.h"
+#include "node/core/state/outbox.h"
+#include "node/core/state/query_id.h"
+#include "node/core/state/self.h"
+#include "proto/record/envelope.h"
+#include "proto/local/runner_frame.h"
+#include "proto/record/ledger.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+struct log_chunk {
+    struct log_chunk *next;
+    uint64_t offset;
+    int64_t at_ms;
+    uint8_t stream;
+    size_t size;
+    uint8_t data[LIMIT_LOG_SEGMENT_SIZE_MAX];
+};
+
+// These texts are stored in signed records and compared when a log is resumed, so they must not change.
+static const char *const NOTES[LOG_MARKER_COUNT] = {"its success pattern was seen",
+                                                    "its failure pattern was seen"};
+
+static void write_notes(struct runs *runs, struct log *log);
+
+void log_init(struct log *log, const struct run_id *run, const char *job, uint64_t limit_bytes)
+{
+    *log = (struct log){.run = *run, .limit_bytes = limit_bytes ? limit_bytes : LIMIT_OUTPUT_SIZE_DEFAULT};
+    snprintf(log->job, sizeof log->job, "%s", job);
+}
+
+static uint64_t drop_first(struct log *log)
+{
+    struct log_chunk *chunk = log->first;
+    uint64_t size = chunk->size;
+    assert(log->waiting_bytes >= size);
+    log->first = chunk->next;
+    if (!log->first)
+        log->final = NULL;
+    log->waiting_bytes -= size;
+    free(chunk);
+    return size;
+}
+
+void log_deinit(struct log *log)
+{
+    while (log->first)
+        drop_first(log);
+    for (enum log_marker marker = 0; marker < LOG_MARKER_COUNT; marker++)
+        log_set_pattern(log, marker, NULL);
+}
+
+void log_set_pattern(struct log *log, enum log_marker marker, const char *text)
+{
+    pattern_free(log->patterns[marker]);
+    log->patterns[marker] = text ? pattern_new(text) : NULL;
+}
+
+bool log_has_match(const struct log *log, enum log_marker marker)
+{
+    return log->patterns[marker] && log->patterns[marker]->is_seen;
+}
+
+static void query_page(struct runs *runs, struct log *log)
+{
+    log->query = query_id_new(runs->self, QUERY_RUN_LOG);
+    const struct effect_query query = {.query = log->query,
+                                       .kind = EFFECT_QUERY_SEGMENTS,
+                                       .job = "",
+                                       .run = log->run,
+                                       .from = log->index,
+                                       .limit = LOG_PAGE_COUNT};
+    outbox_query(&runs->self->outbox, &query);
+}
+
+void log_resume(struct runs *runs, struct log *log, const uint64_t taken[2])
+{
+    memcpy(log->released, taken, sizeof log->released);
+    memcpy(log->received, taken, sizeof log->received);
+    query_page(runs, log);
+}
+
+static void resume_note(struct log *log, struct bytes text)
+{
+    for (size_t marker = 0; marker < LOG_MARKER_COUNT; marker++)
+        if (log->patterns[marker] && bytes_equal(text, bytes_of_text(NOTES[marker])))
+            log->patterns[marker]->is_seen = log->is_noted[marker] = true;
+}
+
+void log_resume_row(struct log *log, const struct ledger_segment *segment)
+{
+    log->index = segment->index + 1;
+    log->last = segment->hash;
+    if (segment->stream != 1 && segment->stream != 2) {
+        resume_note(log, segment->data);
+        return;
+    }
+    // A jump in the offset is dropped output. Attribute it to this segment's stream, which is the most likely
+    // source.
+    uint64_t jump = segment->offset > log->resumed_bytes ? segment->offset - log->resumed_bytes : 0;
+    log->resumed[segment->stream - 1] += jump + segment->data.size;
+    log->written_bytes += segment->data.size;
+    log->resumed_bytes = MAX_OF(log->resumed_bytes, segment->offset + segment->data.size);
+}
+
+// Removes the first skip[i] buffered bytes of each stream, which were redelivered but are already on disk.
+static void drop_resumed(struct log *log, uint64_t skip[2])
+{
+    uint64_t offset = log->resumed_bytes;
+    struct log_chunk **link = &log->first;
+    log->final = NULL;
+    while (*link) {
+        struct log_chunk *chunk = *link;
+        size_t cut = (size_t)MIN_OF(skip[chunk->stream - 1], (uint64_t)chunk->size);
+        skip[chunk->stream - 1] -= cut;
+        log->waiting_bytes -= cut;
+        chunk->size -= cut;
+        memmove(chunk->data, chunk->data + cut, chunk->size);
+        chunk->offset = offset;
+        offset += chunk->size;
+        if (chunk->size) {
+            log->final = chunk;
+            link = &chunk->next;
+        } else {
+            *link = chunk->next;
+            free(chunk);
+        }
+    }
+    log->offset = offset;
+}
+
+void log_resume_done(struct runs *runs, struct log *log, bool more)
+{
+    log->query = 0;
+    if (more) {
+        query_page(runs, log);
+        return;
+    }
+    uint64_t skip[2] = {0}, before = 0;
+    for (size_t i = 0; i < COUNT_OF(skip); i++) {
+        if (log->resumed[i] > log->released[i])
+            skip[i] = log->resumed[i] - log->released[i];
+        log->flushed[i] = MAX_OF(log->resumed[i], log->released[i]);
+        log->received[i] = MAX_OF(log->received[i], log->flushed[i]);
+        before += log->flushed[i];
+    }
+    // Output that left the pipes but is not on disk was lost with the earlier process.
+    log->resumed_bytes = MAX_OF(log->resumed_bytes, before);
+    drop_resumed(log, skip);
+    write_notes(runs, log);
+}
+
+static uint64_t head_bytes(const struct log *log)
+{
+    return MIN_OF((uint64_t)LIMIT_OUTPUT_HEAD_SIZE, log->limit_bytes / 2);
+}
+
+// Returns true if nothing was dropped and all output so far fits the limit, leaving space for a head-sized
+// tail.
+static bool fits(const struct log *log)
+{
+    return log->offset == log->written_bytes + log->waiting_bytes &&
+           log->offset + head_bytes(log) <= log->limit_bytes;
+}
+
+static void write_record(struct runs *runs, struct log *log, const struct ledger_segment *segments,
+                         size_t count)
+{
+    CLEANUP(buffer_deinit) struct buffer body = {0}, envelope = {0};
+    ledger_segments_encode(segments, count, &body);
+    struct record_id id = envelope_sign(&runs->self->signer, ENVELOPE_SEGMENT, buffer_view(&body), &envelope);
+    const struct effect_write write = {.kind = EFFECT_WRITE_SEGMENT,
+                                       .class = EFFECT_WRITE_MUST,
+                                       .record = id.hash,
+                                       .record_kind = ENVELOPE_SEGMENT,
+                                       .signer = runs->self->id,
+                                       .envelope = buffer_view(&envelope)};
+    const char *job = log->job;
+    log->ticket = outbox_write(&runs->self->outbox, &write);
+    replication_record(runs->ledger, &id.hash, buffer_view(&envelope), &job, 1);
+}
+
+void log_flush(struct runs *runs, struct log *log)
+{
+    assert(!log->query); // resuming must have finished
+    log->flushed_ms = runs->self->now_ms;
+    while (log->first) {
+        struct ledger_segment segments[LOG_RECORD_SEGMENT_COUNT];
+        size_t count = 0;
+        for (struct log_chunk *chunk = log->first; chunk && count < LOG_RECORD_SEGMENT_COUNT;
+             chunk = chunk->next) {
+            struct ledger_segment *segment = &segments[count++];
+            *segment = (struct ledger_segment){.run = log->run,
+                                               .index = log->index++,
+                                               .previous = log->last,
+                                               .offset = chunk->offset,
+                                               .stream = chunk->stream,
+                                               .at_ms = chunk->at_ms,
+                                               .data = bytes_of(chunk->data, chunk->size)};
+            segment->hash = log->last = ledger_segment_hash(segment);
+        }
+        write_record(runs, log, segments, count);
+        answer_log_grew(runs->answers, segments, count);
+        for (size_t i = 0; i < count; i++)
+            log->written_bytes += drop_first(log);
+    }
+    memcpy(log->flushed, log->received, sizeof log->flushed);
+}
+
+// Writes a note for each pattern that newly matched. Notes do not advance the offset or count towards the
+// limit.
+static void write_notes(struct runs *runs, struct log *log)
+{
+    for (enum log_marker marker = 0; !log->query && marker < LOG_MARKER_COUNT; marker++) {
+        if (!log_has_match(log, marker) || log->is_noted[marker])
+            continue;
+        log_tick(runs, log);
+        struct ledger_segment note = {.run = log->run,
+                                      .index = log->index++,
+                                      .previous = log->last,
+                                      .offset = log->first ? log->first->offset : log->offset,
+                                      .at_ms = runs->self->wall_ms,
+                                      .data = bytes_of_text(NOTES[marker])};
+        note.hash = log->last = ledger_segment_hash(&note);
+        write_record(runs, log, &note, 1);
+        answer_log_grew(runs->answers, &note, 1);
+        log->is_noted[marker] = true;
+        log->note_ticket = log->ticket;
+    }
+}
+
+static struct log_chunk *chunk_for(struct runs *runs, struct log *log, uint8_t stream)
+{
+    struct log_chunk *chunk = log->final;
+    if (chunk && chunk->stream == stream && chunk->size < sizeof chunk->data &&
+        runs->self->wall_ms - chunk->at_ms < LOG_FLUSH_MS && chunk->offset + chunk->size == log->offset)
+        return chunk;
+    chunk = base_alloc(1, sizeof *chunk);
+    *chunk = (struct log_chunk){.offset = log->offset, .at_ms = runs->self->wall_ms, .stream = stream};
+    if (log->final)
+        log->final->next = chunk;
+    else
+        log->first = chunk;
+    log->final = chunk;
+    return chunk;
+}
+
+// Returns the part of `output` that is new; data is redelivered after a process restart. A gap counts as
+// dropped.
+static struct bytes skip_duplicate(struct log *log, const struct event_output *output)
+{
+    uint64_t *received = &log->received[output->stream - 1];
+    struct bytes data = output->data;
+    uint64_t end = output->position + data.size;
+    if (output->position > *received)
+        log->offset += output->position - *received;
+    else
+        data = end > *received
+                   ? bytes_of(data.data + (*received - output->position), (size_t)(end - *received))
+                   : (struct bytes){0};
+    *received = MAX_OF(*received, end);
+    return data;
+}
+
+void log_add(struct runs *runs, struct log *log, const struct event_output *output)
+{
+    struct bytes data = output->data.size ? skip_duplicate(log, output) : (struct bytes){0};
+    while (data.size) {
+        struct log_chunk *chunk = chunk_for(runs, log, output->stream);
+        size_t taken = MIN_OF(data.size, sizeof chunk->data - chunk->size);
+        memcpy(chunk->data + chunk->size, data.data, taken);
+        chunk->size += taken;
+        log->offset += taken;
+        log->waiting_bytes += taken;
+        data = bytes_of(data.data + taken, data.size - taken);
+        if (chunk->size == sizeof chunk->data && log_is_waiting(log))
+            log_flush(runs, log); // flush early: the data occupies the pipe until it is durable
+        while (log->first != log->final && log->written_bytes + log->waiting_bytes > log->limit_bytes)
+            drop_first(log);
+    }
+    for (size_t marker = 0; output->data.size && marker < LOG_MARKER_COUNT; marker++)
+        if (log->patterns[marker])
+            pattern_feed(log->patterns[marker], output->stream, output->position, output->data);
+    write_notes(runs, log);
+}
+
+bool log_is_waiting(const struct log *log)
+{
+    return log->first && !log->query && (fits(log) || log->written_bytes < head_bytes(log));
+}
+
+void log_tick(struct runs *runs, struct log *log)
+{
+    if (log_is_waiting(log))
+        log_flush(runs, log);
+}
+
+// Returns the position up to which pattern matching no longer needs the stream to stay in its pipe.
+static uint64_t matched_until(const struct runs *runs, const struct log *log, uint8_t stream)
+{
+    uint64_t until = UINT64_MAX;
+    if (log->note_ticket > runs->self->settled_ticket && runs->self->storage != EVENT_STORAGE_FAILED)
+        return 0;
+    for (size_t marker = 0; marker < LOG_MARKER_COUNT; marker++)
+        if (log->patterns[marker])
+            until = MIN_OF(until, pattern_needs_from(log->patterns[marker], stream));
+    return until;
+}
+
+static uint64_t count_releasable(const struct runs *runs, const struct log *log, uint64_t kept[2])
+{
+    bool waits_in_memory = !fits(log) && log->written_bytes >= head_bytes(log);
+    bool is_known = !log->query; // false while the disk is still being read
+    const uint64_t *until = log->released;
+    uint64_t count = 0;
+    if (is_known && (waits_in_memory || runs->self->storage == EVENT_STORAGE_FAILED))
+        until = log->received;
+    else if (is_known && log->ticket <= runs->self->settled_ticket)
+        until = log->flushed;
+    for (size_t i = 0; i < COUNT_OF(log->released); i++) {
+        uint64_t safe = MIN_OF(until[i], matched_until(runs, log, (uint8_t)(i + 1)));
+        kept[i] = MAX_OF(safe, log->released[i]);
+        count += kept[i] - log->released[i];
+    }
+    return count;
+}
+
+bool log_can_release(const struct runs *runs, const struct log *log)
+{
+    uint64_t kept[2];
+    return count_releasable(runs, log, kept) > 0;
+}
+
+void log_release(struct runs *runs, struct log *log, uint64_t min_bytes)
+{
+    struct frame frame = {.kind = FRAME_SAVED, .run = log->run};
+    if (count_releasable(runs, log, frame.consumed) < min_bytes)
+        return;
+    memcpy(log->released, frame.consumed, sizeof log->released);
+    outbox_frame(&runs->self->outbox, &frame);
+}

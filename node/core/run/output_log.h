@@ -1,0 +1,80 @@
+// output_log.h - a run's output log: split into segments, hash-chained, signed and limited in size.
+//
+// The head and the tail of the output are kept; the middle is counted and dropped. The head is written as it
+// arrives. The rest is written once per second while it fits the limit. After that the tail is buffered in
+// memory until the run ends, so a flood wears no flash and uses bounded memory. Readers see a gap as a jump
+// in `offset`.
+//
+// Output stays in the run's pipes until it is durable (FRAME_SAVED), so a restarted network process neither
+// loses nor duplicates any. Output buffered for the tail leaves the pipes at once so that the job does not
+// block; if this process dies, that part counts as dropped.
+//
+// Success and failure patterns are matched against all output, including dropped parts. A match is written to
+// the chain as a note, and no output leaves the pipes until the note is durable. Bytes of a partial match
+// stay in the pipes too, so a restarted process finds the same matches.
+#ifndef NODE_CORE_RUN_OUTPUT_LOG_H
+#define NODE_CORE_RUN_OUTPUT_LOG_H
+
+#include "proto/base/ids.h"
+#include "proto/base/name.h"
+
+struct event_output;
+struct ledger_segment;
+struct log_chunk;
+struct pattern;
+struct runs;
+
+enum {
+    LOG_FLUSH_MS = 1000,
+    LOG_PAGE_COUNT = 64,          // segments per disk query when resuming a log
+    LOG_RECORD_SEGMENT_COUNT = 3, // segments per signed record; must fit LIMIT_RECORD_SIZE_MAX
+};
+
+enum log_marker { LOG_SUCCESS, LOG_FAILURE, LOG_MARKER_COUNT };
+
+struct log {
+    struct run_id run;
+    char job[NAME_JOB_ROOM];
+    uint64_t limit_bytes;
+    uint64_t offset;                 // total bytes of output so far
+    uint64_t written_bytes;          // bytes written to disk
+    uint64_t waiting_bytes;          // bytes buffered in memory
+    struct hash last;                // hash of the last segment written, or zero if none
+    uint32_t index;                  // index of the next segment
+    struct log_chunk *first, *final; // owned; list of buffered chunks
+    uint64_t flushed_ms;             // monotonic time of the last flush
+    uint64_t query;                  // id of the disk query for an earlier process's segments, or 0 if none
+    uint64_t resumed_bytes;          // offset at which the earlier process's segments end
+    uint64_t received[2];            // positions in stdout and stderr up to which log_add() has received data
+    uint64_t flushed[2];             // positions that are durable once `ticket` is settled
+    uint64_t ticket;
+    uint64_t released[2]; // positions up to which the runner may discard data from the pipes
+    uint64_t resumed[2];  // positions up to which an earlier process wrote
+    struct pattern *patterns[LOG_MARKER_COUNT]; // owned, or NULL if not set
+    bool is_noted[LOG_MARKER_COUNT];            // the pattern matched and its note was written
+    uint64_t note_ticket;
+};
+
+// Initializes a log that stores at most `limit_bytes`, or LIMIT_OUTPUT_SIZE_DEFAULT if that is 0.
+void log_init(struct log *log, const struct run_id *run, const char *job, uint64_t limit_bytes);
+void log_deinit(struct log *log);
+// Sets the success or failure pattern, or clears it if `text` is NULL. Call before any output arrives.
+void log_set_pattern(struct log *log, enum log_marker marker, const char *text);
+bool log_has_match(const struct log *log, enum log_marker marker);
+
+// Resumes the log of an adopted run after the segments of an earlier process. Until those are read from disk,
+// nothing is written and offsets count from the adoption. `taken` is how much of each stream has left the
+// pipes; the rest is delivered again, although some of it may already be on disk.
+void log_resume(struct runs *runs, struct log *log, const uint64_t taken[2]);
+void log_resume_row(struct log *log, const struct ledger_segment *segment);
+void log_resume_done(struct runs *runs, struct log *log, bool more);
+
+void log_add(struct runs *runs, struct log *log, const struct event_output *output);
+void log_tick(struct runs *runs, struct log *log);  // call periodically while output is buffered
+bool log_is_waiting(const struct log *log);         // true if log_tick() would write something
+void log_flush(struct runs *runs, struct log *log); // writes all buffered output
+// Lets the runner discard stored output from the pipes, if at least `min_bytes` more can be released.
+void log_release(struct runs *runs, struct log *log, uint64_t min_bytes);
+bool log_can_release(const struct runs *runs, const struct log *log); // true if output can be released
+
+#endif

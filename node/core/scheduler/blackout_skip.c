@@ -1,0 +1,82 @@
+#include "node/core/scheduler/blackout_skip.h"
+
+#include "node/calendar/due.h"
+#include "node/core/query/pending_answer.h"
+#include "node/core/job/blackout.h"
+#include "node/core/job/jobs.h"
+#include "node/ledger/attempts.h"
+#include "node/core/replication/ledger_writer.h"
+#include "node/core/scheduler/schedule.h"
+#include "node/core/scheduler/suspension.h"
+#include "node/core/state/self.h"
+#include "proto/record/ledger.h"
+
+static void write_stretch(struct schedule *schedule, struct job *job, struct trigger_state *slot)
+{
+    struct blackout *blackout = slot->blackout;
+    assert(blackout->written < blackout->count && blackout->first_ms <= blackout->last_ms);
+    const struct known_key key = schedule_key(schedule, job, slot, blackout->first_ms);
+    struct ledger_verdict verdict = {
+        .occurrence = jobs_occurrence(job, &key),
+        .last_due_ms = MAX_OF(blackout->last_ms, blackout->first_ms + (int64_t)blackout->count - 1),
+        .count = blackout->count,
+        .status = LEDGER_SKIPPED,
+        .reason = blackout->reason,
+        .at_ms = schedule->self->wall_ms};
+    ledger_writer_write_verdict(schedule->ledger, &verdict);
+    // Subtract the part of the range that the metrics counted on an earlier write.
+    *meter_outcome(&schedule->self->meter, verdict.status, verdict.reason) -= blackout->written;
+    watch_verdict(&schedule->answers->watch, job, &verdict);
+    blackout->written = blackout->count;
+    cursor_merge(&slot->cursor, blackout->last_ms);
+}
+
+static void end_stretch(struct schedule *schedule, struct job *job, struct trigger_state *slot)
+{
+    struct blackout *blackout = slot->blackout;
+    if (blackout->written < blackout->count && job->tenure.role == TENURE_OWNER)
+        write_stretch(schedule, job, slot);
+    blackout->count = blackout->written = 0;
+}
+
+bool barred_check(struct schedule *schedule, struct job *job, uint16_t trigger, int64_t at_ms)
+{
+    const char *reason = blackout_reason(job, trigger, at_ms);
+    if (!reason)
+        return false;
+    struct trigger_state *slot = &job->triggers[trigger];
+    struct blackout *blackout = slot->blackout;
+    if (at_ms <= slot->cursor.decided_ms || (blackout->count && at_ms <= blackout->last_ms))
+        return true;
+    if (blackout->count && blackout->reason != reason)
+        end_stretch(schedule, job, slot);
+    if (!blackout->count) {
+        blackout->first_ms = at_ms;
+        blackout->write_ms = schedule->self->wall_ms + STALL_FIRST_MS;
+    }
+    blackout->reason = reason;
+    blackout->last_ms = at_ms;
+    blackout->count++;
+    return true;
+}
+
+static void update_range(struct schedule *schedule, struct job *job, struct trigger_state *slot)
+{
+    struct blackout *blackout = slot->blackout;
+    if (!blackout->count)
+        return;
+    if (job->tenure.role != TENURE_OWNER ||
+        due_limit(blackout->limits, schedule->self->wall_ms) != blackout->reason) {
+        end_stretch(schedule, job, slot);
+    } else if (schedule->self->wall_ms >= blackout->write_ms && blackout->written < blackout->count) {
+        blackout->write_ms = stall_next_write_ms(blackout->first_ms, schedule->self->wall_ms);
+        write_stretch(schedule, job, slot);
+    }
+}
+
+void barred_tick(struct schedule *schedule, struct job *job)
+{
+    for (size_t i = 0; job->row && i < job->trigger_count; i++)
+        if (job->triggers[i].blackout)
+            update_range(schedule, job, &job->triggers[i]);
+}

@@ -1,0 +1,96 @@
+#include "node/core/scheduler/concurrency_policy.h"
+
+#include "node/core/job/jobs.h"
+#include "node/ledger/attempts.h"
+#include "node/core/run/local_runs.h"
+#include "node/core/scheduler/schedule.h"
+#include "node/core/state/self.h"
+#include "proto/local/runner_frame.h"
+#include "proto/base/limits.h"
+#include "proto/reason/reason.h"
+
+#include <string.h>
+
+// Counts the pending attempts that are ahead of this one in waiting for a run to end.
+static size_t count_before(const struct job *job, const struct jobs_pending *pending)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < job->pending.count && count <= SCHEDULE_QUEUE_MAX; i++)
+        count += job->pending.items[i].cause == FRAME_QUEUED &&
+                 job->pending.items[i].start_ms <= pending->start_ms;
+    return count;
+}
+
+// Returns true if all of the job's active runs on this node are backfill runs.
+static bool runs_backfill_only(const struct schedule *schedule, const struct job *job)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < schedule->runs->count; i++) {
+        const struct run *run = schedule->runs->items[i];
+        count += run->life == job->life && known_is_backfill(&run->key) && strcmp(run->job, job->name) == 0;
+    }
+    for (size_t i = 0; job->pending.queued_count && i < job->pending.count; i++)
+        count += job->pending.items[i].entry && known_is_backfill(&job->pending.items[i].key);
+    return count > 0 && count >= job->run_count + job->pending.queued_count;
+}
+
+// Returns the effective policy. Catch-up runs are queued rather than skipped. So are event-triggered runs by
+// default, because no schedule would repeat them.
+static enum definition_busy policy_of(const struct schedule *schedule, const struct job *job,
+                                      const struct jobs_pending *pending)
+{
+    enum definition_busy busy = jobs_definition(schedule->jobs, job)->busy;
+    if (known_is_backfill(&pending->key) || schedule_is_admitted(job, pending))
+        return DEFINITION_BUSY_QUEUE;
+    if (count_before(job, pending) > SCHEDULE_QUEUE_MAX)
+        return DEFINITION_BUSY_SKIP;
+    bool waits = pending->cause == FRAME_CATCH_UP || pending->cause == FRAME_QUEUED ||
+                 runs_backfill_only(schedule, job);
+    bool is_event = busy == DEFINITION_BUSY_DEFAULT && known_is_event(&pending->key);
+    bool skips = busy == DEFINITION_BUSY_DEFAULT || busy == DEFINITION_BUSY_SKIP;
+    return skips && (waits || is_event) ? DEFINITION_BUSY_QUEUE : busy;
+}
+
+bool concurrency_is_replaced(const struct schedule *schedule, const struct job *job,
+                             const struct jobs_pending *pending)
+{
+    size_t due_count = 0;
+    for (size_t i = 0; pending->entry && i < job->pending.count; i++) {
+        const struct jobs_pending *other = &job->pending.items[i];
+        due_count += other->start_ms <= schedule->self->wall_ms && !other->entry &&
+                     other->start_ms > pending->start_ms && !known_is_backfill(&other->key);
+    }
+    return due_count &&
+           job->run_count + job->pending.queued_count >=
+               definition_parallel_count(jobs_definition(schedule->jobs, job)) &&
+           policy_of(schedule, job, pending) == DEFINITION_BUSY_REPLACE;
+}
+
+enum start_decision concurrency_decide(struct schedule *schedule, struct job *job,
+                                       struct jobs_pending *pending)
+{
+    assert(pending->start_ms <= schedule->self->wall_ms); // otherwise it could overtake attempts that are due
+    if (schedule_is_unblocked(schedule, job, pending))
+        return START_NOW;
+    switch (policy_of(schedule, job, pending)) {
+    case DEFINITION_BUSY_ALLOW:
+        if (schedule_count_active(schedule, job) <
+            definition_parallel_count(jobs_definition(schedule->jobs, job)))
+            return START_NOW;
+        break;
+    case DEFINITION_BUSY_QUEUE:
+        break;
+    case DEFINITION_BUSY_REPLACE:
+        runs_cancel(schedule->runs, job->name, NULL);
+        handover_cancel(schedule, job, NULL);
+        break;
+    case DEFINITION_BUSY_DEFAULT:
+    case DEFINITION_BUSY_SKIP:
+        schedule_skip(schedule, job, pending,
+                      job->pending.queued_count && !job->run_count ? REASON_CONST(BUSY_QUEUED)
+                                                                   : REASON_CONST(BUSY_RUNNING));
+        return START_NEVER;
+    }
+    pending->cause = FRAME_QUEUED;
+    return START_LATER;
+}

@@ -1,0 +1,88 @@
+#include "node/core/scheduler/exit_policy.h"
+
+#include "crdt/table.h"
+#include "crdt/table_record.h"
+#include "node/core/job/jobs.h"
+#include "node/core/job/start_time.h"
+#include "node/core/run/local_runs.h"
+#include "node/core/scheduler/schedule.h"
+#include "node/core/state/self.h"
+#include "proto/base/arena.h"
+#include "proto/record/definition.h"
+#include "proto/local/runner_frame.h"
+#include "proto/reason/reason.h"
+
+#include <stdio.h>
+#include <string.h>
+
+static void set_patterns(struct run *run, const struct definition *definition)
+{
+    log_set_pattern(&run->log, LOG_SUCCESS, definition ? definition->success_pattern : NULL);
+    log_set_pattern(&run->log, LOG_FAILURE, definition ? definition->failure_pattern : NULL);
+}
+
+// Uses the patterns of the definition that the run started with, even if the job was edited since, because
+// output is scanned only once.
+static void load_patterns(const struct schedule *schedule, const struct job *job, struct run *run)
+{
+    if (hash_equal(&run->start.definition, &job->spec.definition_id)) {
+        set_patterns(run, jobs_definition(schedule->jobs, job));
+        return;
+    }
+    const struct table_record *record =
+        table_find_record(&schedule->self->table, &(struct record_id){run->start.definition});
+    CLEANUP(arena_deinit) struct arena arena = {0};
+    struct definition definition = {0};
+    if (record && record->kind == TABLE_RECORD_DEFINITION)
+        table_record_definition(record, &arena, &definition);
+    set_patterns(run, &definition);
+}
+
+void ending_prepare(struct schedule *schedule, struct run *run)
+{
+    const struct job *job = jobs_find(schedule->jobs, run->job);
+    if (!job || job->life != run->life)
+        return;
+    int64_t limit_ms = start_time_limit_ms(schedule->jobs, job, &run->key);
+    run->limit_ms = limit_ms == INT64_MAX ? 0 : limit_ms;
+    if (!run->log.offset)
+        load_patterns(schedule, job, run);
+}
+
+void ending_tick(struct schedule *schedule, struct run *run)
+{
+    if (run->state != RUN_RUNNING || !run->limit_ms || run->is_overdue ||
+        schedule->self->wall_ms < run->limit_ms)
+        return;
+    runs_signal(schedule->runs, run, FRAME_TERM);
+    run->is_overdue = true;
+}
+
+static void set_result(struct run *run, enum ledger_status status, const char *reason)
+{
+    run->ended.status = status;
+    reason_copy(run->ended.reason, sizeof run->ended.reason, reason);
+}
+
+static void check_output(struct run *run)
+{
+    bool is_ok = run->ended.status == LEDGER_OK;
+    if (log_has_match(&run->log, LOG_FAILURE))
+        set_result(run, LEDGER_FAILED, REASON_CONST(FAILURE_PATTERN_FOUND));
+    else if (log_has_match(&run->log, LOG_SUCCESS) && !is_ok)
+        set_result(run, LEDGER_OK, REASON_CONST(SUCCESS_PATTERN_FOUND));
+    else if (run->log.patterns[LOG_SUCCESS] && !log_has_match(&run->log, LOG_SUCCESS) && is_ok)
+        set_result(run, LEDGER_FAILED, REASON_CONST(SUCCESS_PATTERN_MISSING));
+}
+
+void ending_apply(struct run *run)
+{
+    const struct frame *ended = &run->ended;
+    if (ended->kind != FRAME_ENDED || !run->started_ms || ended->status < LEDGER_CANCELLED ||
+        run->is_cancelled)
+        return;
+    if (run->limit_ms && ended->ended_ms >= run->limit_ms)
+        set_result(run, LEDGER_TIMEOUT, REASON_CONST(TOTAL_LIMIT));
+    else if (ended->status >= LEDGER_FAILED && !ended->signal && ended->exit_code >= 0)
+        check_output(run);
+}

@@ -1,0 +1,49 @@
+// orphan_runs.h - adopts orphan runs: runs that the runner reports but that this process did not start.
+//
+// They were started by the previous network process. If their claim or definition is known, they are adopted
+// as if this process had started them.
+//
+// A node with a full disk may not have stored a definition that its peers have. After a restart it would not
+// recognize that job's runs, so another node would start them again and their results would be discarded.
+// Reports of unknown runs are therefore held until peers have resent the definition.
+#ifndef NODE_CORE_SCHEDULER_ORPHAN_RUNS_H
+#define NODE_CORE_SCHEDULER_ORPHAN_RUNS_H
+
+#include "proto/base/limits.h"
+
+#include <stdbool.h>
+#include <stddef.h>
+
+struct event_output;
+struct job;
+struct run;
+struct schedule;
+
+enum {
+    STRAYS_COUNT_MAX = 2 * LIMIT_RUNNING_COUNT_MAX, // one RUNNING and one ENDED frame per run
+    STRAYS_WAIT_MS = 60000,                         // how long after startup unknown runs are held
+};
+
+struct strays {
+    struct frame *items; // owned; held frames in order of arrival, without their data
+    size_t count, capacity;
+    struct strays_output *outputs; // owned
+    size_t output_count, output_capacity;
+};
+
+void strays_deinit(struct strays *strays);
+// Adopts the run reported by a RUNNING or ENDED frame. Returns NULL if its result is already written or its
+// job is unknown.
+struct run *strays_adopt(struct schedule *schedule, const struct frame *frame);
+// Holds a RUNNING or ENDED frame of an unknown run. Returns true if the frame is held and must not be
+// acknowledged yet.
+bool strays_hold(struct schedule *schedule, const struct frame *frame);
+// Adopts the held runs of a job whose definition has arrived.
+void strays_on_job(struct schedule *schedule, const struct job *job);
+
+// Buffers output that arrives before this node is ready to adopt runs. It is delivered only once; the pipes
+// are not drained meanwhile, which bounds its size.
+void strays_hold_output(struct strays *strays, const struct event_output *output);
+void strays_replay_output(struct schedule *schedule); // replays that output after adoption
+
+#endif

@@ -1,0 +1,142 @@
+#include "node/core/scheduler/queue_dispatch.h"
+
+#include "node/core/job/jobs.h"
+#include "node/core/job/event_log.h"
+#include "node/core/membership/fleet.h"
+#include "node/core/queue/forecast.h"
+#include "node/core/run/local_runs.h"
+#include "node/core/scheduler/schedule.h"
+#include "node/core/state/self.h"
+
+#include <string.h>
+
+void dispatch_init(struct schedule *schedule, const char *discipline)
+{
+    struct discipline_choice choice;
+    queue_init(&schedule->jobs->queue, &schedule->self->capacity);
+    schedule->dispatch.has_own_discipline = discipline && !discipline_parse(discipline, &choice);
+    if (schedule->dispatch.has_own_discipline)
+        queue_set_discipline(&schedule->jobs->queue, &choice, schedule->self->now_ms);
+}
+
+// Returns the fleet's latest discipline setting, skipping any that this version does not support.
+static struct discipline_choice read_setting(const struct authority_log *log)
+{
+    struct discipline_choice choice;
+    for (size_t i = log->chain_count; i-- > 0;) {
+        const struct authority_entry *entry = &log->chain[i]->entry;
+        if (entry->change == AUTHORITY_SETTING && strcmp(entry->setting.key, DISCIPLINE_SETTING) == 0 &&
+            !discipline_parse(entry->setting.value, &choice))
+            return choice;
+    }
+    return discipline_default();
+}
+
+static void apply_setting(struct schedule *schedule)
+{
+    const struct authority_log *log = &schedule->self->authority;
+    struct queue *queue = &schedule->jobs->queue;
+    char text[DISCIPLINE_TEXT_ROOM];
+    if (schedule->dispatch.has_own_discipline || schedule->dispatch.entry_count == log->entry_count)
+        return;
+    schedule->dispatch.entry_count = log->entry_count;
+    const struct discipline_choice choice = read_setting(log);
+    if (choice.discipline == queue->choice.discipline && choice.span_ms == queue->choice.span_ms)
+        return;
+    queue_set_discipline(queue, &choice, schedule->self->now_ms);
+    discipline_print(&choice, text);
+    story_add(schedule->self, NULL, NULL, REASON_LOG_DISCIPLINE_CHANGED, text);
+}
+
+static void start_entry(struct schedule *schedule, struct queue_entry *entry)
+{
+    struct run *run = schedule_start(schedule, entry->owner, entry);
+    if (!run)
+        return;
+    run->entry = entry;
+    entry->owner = run;
+    if (entry->waited_ms)
+        run->waited_for = schedule->runs->last_freed;
+}
+
+// Signals the runs whose frozen state has changed. Only the net change is sent, because when time slices end
+// together most preempted runs resume in the same instant.
+static void signal_runs(struct runs *runs, bool frozen)
+{
+    for (size_t i = 0; i < runs->count; i++) {
+        struct run *run = runs->items[i];
+        if ((run->entry->state == QUEUE_FROZEN) != frozen || run->is_frozen == frozen)
+            continue;
+        run->is_frozen = frozen;
+        runs_signal(runs, run, frozen ? FRAME_STOP : FRAME_CONTINUE);
+    }
+}
+
+// Performs the queue's pending moves. Returns false if more remain.
+static bool make_moves(struct schedule *schedule)
+{
+    bool has_frozen = false, has_thawed = false;
+    struct queue_entry *entry;
+    int count = 0;
+    for (enum queue_move move; count < DISPATCH_STEP_COUNT &&
+                               (move = queue_next(&schedule->jobs->queue, schedule->self->now_ms, &entry));
+         count++) {
+        if (move == QUEUE_START && has_frozen) // freeze first, to free the resources
+            signal_runs(schedule->runs, true);
+        if (move == QUEUE_START)
+            start_entry(schedule, entry);
+        if (move == QUEUE_FREEZE)
+            schedule->runs->last_freed = runs_name_of(entry->owner);
+        has_frozen = move == QUEUE_FREEZE || (has_frozen && move != QUEUE_START);
+        has_thawed |= move == QUEUE_THAW;
+    }
+    if (has_frozen)
+        signal_runs(schedule->runs, true);
+    if (has_thawed)
+        signal_runs(schedule->runs, false);
+    return count < DISPATCH_STEP_COUNT;
+}
+
+// Predicts start and end times of waiting entries. The first prediction is kept for comparison with the
+// actual times.
+static void predict(struct schedule *schedule)
+{
+    const struct queue *queue = &schedule->jobs->queue;
+    struct dispatch *dispatch = &schedule->dispatch;
+    struct forecast forecast;
+    dispatch->needs_forecast &= queue->waiting_count > 0;
+    if (!dispatch->needs_forecast || schedule->self->now_ms < dispatch->forecast_ms)
+        return;
+    forecast_init(&forecast, queue, schedule->self->now_ms);
+    for (size_t i = 0; i < forecast.count; i++) {
+        const struct forecast_item *item = &forecast.items[i];
+        if (item->entry->state != QUEUE_WAITING || item->entry->predicted_start_ms)
+            continue;
+        item->entry->predicted_start_ms = item->start_ms;
+        item->entry->predicted_end_ms = item->end_ms;
+    }
+    dispatch->needs_forecast =
+        forecast.count < queue->running_count + queue->frozen_count + queue->waiting_count;
+    dispatch->forecast_ms = schedule->self->now_ms + DISPATCH_FORECAST_MS + forecast.count;
+    forecast_deinit(&forecast);
+}
+
+void dispatch_run(struct schedule *schedule)
+{
+    apply_setting(schedule);
+    if (make_moves(schedule))
+        predict(schedule);
+    fleet_set_free_slots(schedule->fleet, queue_count_free(&schedule->jobs->queue, &(struct resources){0}));
+}
+
+// Resumes runs that have been frozen too long. Under SRTF, short runs could otherwise starve a long one while
+// it holds its resources.
+void dispatch_tick(struct schedule *schedule)
+{
+    for (size_t i = 0; schedule->jobs->queue.frozen_count && i < schedule->runs->count; i++) {
+        struct queue_entry *entry = schedule->runs->items[i]->entry;
+        if (entry->state == QUEUE_FROZEN && !entry->is_urgent &&
+            schedule->self->now_ms - entry->since_ms >= DISPATCH_FROZEN_MS_MAX)
+            queue_expedite(&schedule->jobs->queue, entry);
+    }
+}

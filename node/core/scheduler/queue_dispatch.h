@@ -1,0 +1,31 @@
+// queue_dispatch.h - the dispatcher: starts, freezes and thaws runs as the run queue (queue/queue.h) decides.
+//
+// It runs last in each step, so everything that became due (up to SCHEDULE_STEP_JOBS jobs) or ended at the
+// same instant is in the queue before the discipline chooses. The discipline is the one this node was started
+// with, else the one last set by the fleet's root key, else the default.
+#ifndef NODE_CORE_SCHEDULER_QUEUE_DISPATCH_H
+#define NODE_CORE_SCHEDULER_QUEUE_DISPATCH_H
+
+#include "proto/base/base.h"
+
+struct schedule;
+
+enum {
+    DISPATCH_STEP_COUNT = 1024,           // maximum queue moves per step
+    DISPATCH_FORECAST_MS = 100,           // minimum interval between start-time forecasts
+    DISPATCH_FROZEN_MS_MAX = 3600 * 1000, // a run frozen this long without a break is resumed until it ends
+};
+
+struct dispatch {
+    bool has_own_discipline;
+    bool needs_forecast;  // some waiting entries have no predicted start yet
+    size_t entry_count;   // length of the authority log when the setting was last read
+    uint64_t forecast_ms; // monotonic time of the earliest next forecast
+};
+
+// Initializes the run queue. `discipline` is this node's own setting, or NULL for the fleet's.
+void dispatch_init(struct schedule *schedule, const char *discipline);
+void dispatch_run(struct schedule *schedule);  // called after every event
+void dispatch_tick(struct schedule *schedule); // called once per second
+
+#endif

@@ -1,0 +1,162 @@
+#include "node/core/scheduler/queue_view.h"
+
+#include "node/core/groups/permits.h"
+#include "node/core/job/jobs.h"
+#include "node/ledger/occurrence.h"
+#include "node/core/membership/fleet.h"
+#include "node/core/queue/forecast.h"
+#include "node/core/run/local_runs.h"
+#include "node/core/scheduler/schedule.h"
+#include "node/core/state/self.h"
+#include "proto/record/definition.h"
+
+#include <string.h>
+
+static void emit_summary(const struct schedule *schedule, const struct queue_view *view)
+{
+    const struct queue *queue = &schedule->jobs->queue;
+    struct resources_item used[QUEUE_KIND_COUNT];
+    char discipline[DISCIPLINE_TEXT_ROOM];
+    discipline_print(&queue->choice, discipline);
+    struct control_reply reply = {
+        .kind = CONTROL_REPLY_QUEUE,
+        .is.queue = {.node = fleet_node_name(schedule->fleet, &schedule->self->id),
+                     .discipline = discipline,
+                     .is_own = schedule->dispatch.has_own_discipline,
+                     .capacity = schedule->self->capacity,
+                     .used = {used, queue_list_used(queue, used)},
+                     .running = (uint32_t)queue->running_count,
+                     .frozen = (uint32_t)queue->frozen_count,
+                     .waiting = (uint32_t)(queue->waiting_count + queue->gated.count)}};
+    for (size_t i = 0; i < schedule->jobs->count; i++)
+        reply.is.queue.jobs_owned += schedule->jobs->items[i]->tenure.role == TENURE_OWNER;
+    view->emit(view->context, &reply);
+}
+
+static const char *job_name_of(const struct queue_entry *entry)
+{
+    return entry->state == QUEUE_WAITING ? ((const struct job *)entry->owner)->name
+                                         : ((const struct run *)entry->owner)->job;
+}
+
+static void fill_run(const struct schedule *schedule, const struct queue_entry *entry,
+                     struct control_queue_entry *turn)
+{
+    if (entry->state != QUEUE_WAITING) {
+        const struct run *run = entry->owner;
+        turn->run = run->id;
+        turn->due_ms = run->key.due_ms;
+        turn->start_ms = run->started_ms ? run->started_ms : schedule->self->wall_ms;
+        return;
+    }
+    const struct job *job = entry->owner;
+    const struct jobs_pending *pending = job->pending.items;
+    while (pending->entry != entry)
+        pending++;
+    const struct occurrence_id occurrence = jobs_occurrence_id(job, &pending->key);
+    turn->run = run_id_of(&occurrence, &schedule->self->id, schedule_generation(schedule, job, &pending->key),
+                          pending->attempt);
+    turn->due_ms = pending->key.due_ms;
+}
+
+static void fill_duration(const struct schedule *schedule, const struct queue_entry *entry,
+                          struct control_queue_entry *turn)
+{
+    const struct job *job = jobs_find(schedule->jobs, turn->job);
+    const struct definition *definition = job ? jobs_definition(schedule->jobs, job) : NULL;
+    bool is_measured = definition && !definition->length_ms;
+    turn->length_ms = entry->params.length_ms;
+    turn->spread_ms = is_measured ? job->outcomes.estimate.spread_ms : 0;
+    turn->length_from = entry->params.is_guess ? CONTROL_LENGTH_UNKNOWN
+                        : is_measured          ? CONTROL_LENGTH_LEARNT
+                                               : CONTROL_LENGTH_STATED;
+}
+
+static int64_t wall_of_ms(const struct self *self, uint64_t moment_ms)
+{
+    int64_t wall_ms = self->wall_ms + (int64_t)(moment_ms - self->now_ms);
+    return moment_ms && wall_ms <= LIMIT_WALL_MS_MAX ? wall_ms : 0;
+}
+
+static uint64_t spent_ms(const struct schedule *schedule, const struct queue_entry *entry,
+                         enum queue_state state)
+{
+    return MIN_OF(queue_entry_spent_ms(entry, state, schedule->self->now_ms), (uint64_t)LIMIT_PERIOD_MS_MAX);
+}
+
+static void fill_group(const struct schedule *schedule, const struct permit *permit,
+                       struct control_queue_entry *turn)
+{
+    const struct node_id *awaited = &permit->group->awaited;
+    const char *name = fleet_node_name(schedule->fleet, awaited);
+    snprintf(turn->group, sizeof turn->group, "%s", permits_group_name(permit));
+    if (name_is_valid(bytes_of_text(name)))
+        snprintf(turn->group_awaited, sizeof turn->group_awaited, "%s", name);
+    turn->group_limit = permit->limit;
+    turn->group_held = permit->held_count;
+    turn->behind = permit->holder ? permit->holder : "";
+}
+
+static void emit_entry(const struct schedule *schedule, const struct queue_view *view,
+                       const struct forecast_item *item)
+{
+    static const enum control_queue_state STATES[] = {[QUEUE_WAITING] = CONTROL_WAITING,
+                                                      [QUEUE_RUNNING] = CONTROL_RUNNING,
+                                                      [QUEUE_FROZEN] = CONTROL_FROZEN};
+    const struct queue_entry *entry = item->entry;
+    struct control_reply reply = {
+        .kind = CONTROL_REPLY_TURN,
+        .is.turn = {.node = fleet_node_name(schedule->fleet, &schedule->self->id),
+                    .job = job_name_of(entry),
+                    .state = STATES[entry->state],
+                    .priority = entry->params.priority,
+                    .waited_ms = spent_ms(schedule, entry, QUEUE_WAITING),
+                    .ran_ms = spent_ms(schedule, entry, QUEUE_RUNNING),
+                    .frozen_ms = spent_ms(schedule, entry, QUEUE_FROZEN),
+                    .start_ms = wall_of_ms(schedule->self, item->start_ms),
+                    .end_ms = wall_of_ms(schedule->self, item->end_ms),
+                    .is_guess = item->is_guess,
+                    .behind = item->behind ? job_name_of(item->behind) : "",
+                    .behind_priority = item->behind ? item->behind->params.priority : 0}};
+    fill_run(schedule, entry, &reply.is.turn);
+    fill_duration(schedule, entry, &reply.is.turn);
+    if (entry->is_gated)
+        fill_group(schedule, permits_of(entry), &reply.is.turn);
+    view->emit(view->context, &reply);
+}
+
+static bool is_in_forecast(const struct forecast *forecast, const struct queue_entry *entry)
+{
+    for (size_t i = 0; i < forecast->count; i++)
+        if (forecast->items[i].entry == entry)
+            return true;
+    return false;
+}
+
+void queue_view_list(const struct schedule *schedule, const struct queue_view *view)
+{
+    uint32_t left =
+        view->limit ? MIN_OF(view->limit, (uint32_t)QUEUE_VIEW_LIMIT_MAX) : QUEUE_VIEW_LIMIT_DEFAULT;
+    const struct job *job = view->job[0] ? jobs_find(schedule->jobs, view->job) : NULL;
+    struct forecast forecast;
+    emit_summary(schedule, view);
+    forecast_init(&forecast, &schedule->jobs->queue, schedule->self->now_ms);
+    for (size_t i = 0; left && i < forecast.count; i++) {
+        if (view->job[0] && strcmp(view->job, job_name_of(forecast.items[i].entry)) != 0)
+            continue;
+        emit_entry(schedule, view, &forecast.items[i]);
+        left--;
+    }
+    for (size_t i = 0; left && job && i < job->pending.count;
+         i++) { // entries beyond the forecast, or waiting for a permit
+        if (!job->pending.items[i].entry || is_in_forecast(&forecast, job->pending.items[i].entry))
+            continue;
+        emit_entry(schedule, view, &(struct forecast_item){.entry = job->pending.items[i].entry});
+        left--;
+    }
+    const struct tree *shut_out = &schedule->jobs->queue.gated;
+    for (struct queue_entry *entry = view->job[0] ? NULL : tree_find_first(shut_out); left && entry;
+         entry = tree_find_after(shut_out, &entry->key), left--)
+        emit_entry(schedule, view, &(struct forecast_item){.entry = entry});
+    forecast_deinit(&forecast);
+}

@@ -1,0 +1,64 @@
+// remote_dispatch.h - owner side of remote dispatch: has another node execute an attempt (rule 8).
+// ownership/remote_executor.h is the executor's side.
+//
+//     queued here, and a ping shows   OFFER         WELCOME
+//     a free slot on another node  --> OFFERED ------+    NO_ROOM or no reply: DECLINED for a while
+//                                                    v
+//     placed elsewhere (job/placement.h) -------> CLAIMED -----------------> SENT ------> result
+//                                                   all replicas have the claim    START is repeated
+//
+// The claim names the executor, its generation and the epoch, and replaces the owner's own claim for that
+// attempt. START is sent only after the replicas have the claim, so any later owner finds the claim and
+// queries the executor, which then either reports the run or abandons it for good. That is the only way to
+// get an attempt back: if the executor refuses or restarts, the owner repeats its takeover. An executor that
+// dies may have run the attempt, so a new attempt follows.
+#ifndef NODE_CORE_SCHEDULER_REMOTE_DISPATCH_H
+#define NODE_CORE_SCHEDULER_REMOTE_DISPATCH_H
+
+#include "proto/peer/message.h"
+
+struct job;
+struct jobs_pending;
+struct schedule;
+
+enum {
+    HANDOVER_WAITED_MS = 500,  // an attempt queued this long may be offered to another node
+    HANDOVER_OFFER_COUNT = 64, // queue entries considered per second, from the head
+    // A node that declined or did not reply gets no offer for that job for this long
+    HANDOVER_DECLINED_MS = 10000,
+    HANDOVER_RESEND_MS = 1000, // initial resend interval; doubles each time
+    HANDOVER_RESEND_MS_MAX = 16000,
+    HANDOVER_PATIENCE_TRIES = 3,
+};
+
+enum handover_state { HANDOVER_OFFERED, HANDOVER_DECLINED, HANDOVER_CLAIMED, HANDOVER_SENT };
+
+struct handover_item {
+    enum handover_state state;
+    struct ledger_claim claim;
+    int64_t since_ms; // wall time since which the attempt has been ready to start
+    // Range of write tickets that includes the claim; 0 until the step ends
+    uint64_t first_ticket, last_ticket;
+    uint64_t next_ms; // monotonic time of the next check
+    uint32_t tries;
+};
+
+struct handover {
+    struct handover_item *items; // owned
+    size_t count, capacity;
+};
+
+void handover_deinit(struct handover *handover);
+
+// Chooses the node for a ready attempt, claimed or not. Returns true if it was dispatched, or closed because
+// no node is eligible; false if it should run here.
+bool handover_place(struct schedule *schedule, struct job *job, const struct jobs_pending *pending);
+// Offers queued attempts to idle nodes; called once per second
+void handover_offer(struct schedule *schedule);
+void handover_send(struct schedule *schedule); // sends dispatches; called after a step's claims are written
+// Cancels the job's remote attempts and tasks: all of them, or those of the due time with this `run`.
+void handover_cancel(struct schedule *schedule, struct job *job, const struct run_id *run);
+// Handles the executor's reply. Returns true if it refused, in which case the takeover must be repeated.
+bool handover_on_reply(struct schedule *schedule, struct job *job, const struct message_dispatch *tell);
+
+#endif

@@ -1,0 +1,443 @@
+#include "node/core/scheduler/run_events.h"
+
+#include "node/core/triggers/sources/run_cause.h"
+#include "node/core/triggers/sources/job_completions.h"
+#include "node/core/query/pending_answer.h"
+#include "node/core/event.h"
+#include "node/core/job/jobs.h"
+#include "node/core/job/start_time.h"
+#include "node/core/job/event_log.h"
+#include "node/ledger/attempts.h"
+#include "node/ledger/occurrence.h"
+#include "node/core/membership/fleet.h"
+#include "node/core/replication/ledger_writer.h"
+#include "node/core/run/coalesce_results.h"
+#include "node/core/run/output_log.h"
+#include "node/core/run/local_runs.h"
+#include "node/core/scheduler/admission.h"
+#include "node/core/scheduler/condition.h"
+#include "node/core/scheduler/exit_policy.h"
+#include "node/core/scheduler/launch.h"
+#include "node/core/scheduler/schedule.h"
+#include "node/core/scheduler/orphan_runs.h"
+#include "node/core/state/outbox.h"
+#include "node/core/state/self.h"
+#include "proto/base/bytes.h"
+#include "proto/local/runner_frame.h"
+#include "proto/base/ids.h"
+#include "proto/record/ledger.h"
+#include "proto/reason/reason.h"
+
+#include <stdio.h>
+
+enum {
+    RUNS_START_AGAIN_MS = 3000, // resend interval for an unanswered START
+    RUNS_TICK_MS = 100,         // minimum interval between scans of the runs, which may number hundreds
+    RUNS_OUTPUT_WAIT_MS = 2000, // wait after exit for output from a child that still holds the pipe
+    RUNS_RULE_DUE = 4,          // the runner's denial rule for "not due, or too late"
+};
+
+bool run_events_send_upstream(struct schedule *schedule, const struct hash *cause)
+{
+    for (size_t i = 0; i < schedule->runs->count; i++) {
+        const struct run *run = schedule->runs->items[i];
+        const struct job *job = jobs_find(schedule->jobs, run->job);
+        if (job && known_is_event(&run->key) && hash_equal(&run->key.cause, cause))
+            return ends_prove(schedule->causes, job, &run->key);
+    }
+    return false;
+}
+
+// Returns the runner's reason, followed by what triggered the run and what it waited for.
+static struct reason explain_result(const struct schedule *schedule, const struct job *job,
+                                    const struct run *run)
+{
+    struct reason reason = {0};
+    reason_append(&reason, run->ended.reason);
+    if (known_is_backfill(&run->key))
+        reason_append(&reason, REASON_CONST(BACKFILL));
+    else if (job && known_is_event(&run->key))
+        reason_append(&reason, cause_explain(schedule->causes, job, &run->key).packed);
+    reason_append(&reason, admission_explain(job, run).packed);
+    return reason;
+}
+
+// Returns the run's job, or NULL if it was deleted or recreated.
+static struct job *job_of(const struct schedule *schedule, const struct run *run)
+{
+    struct job *job = jobs_find(schedule->jobs, run->job);
+    return job && job->life == run->life ? job : NULL;
+}
+
+// Removes a run without writing a result, and wakes the job so that waiting runs can start.
+static void discard_run(struct schedule *schedule, struct run *run, struct job *job)
+{
+    assert(!job || (job->run_count > 0 && run->life == job->life));
+    runs_remove(schedule->runs, run);
+    if (!job)
+        return;
+    runs_uncount(job);
+    schedule_wake(schedule, job);
+    jobs_free_if_deleted(schedule->jobs, job);
+}
+
+// Discards a run that a clock jump started early, and returns true if it was one. Its result would be
+// mistaken for that of the real run.
+static bool discard_if_premature(struct schedule *schedule, struct run *run, struct job *job)
+{
+    const struct known_key key = run->key;
+    if (!runs_is_future(schedule->runs, &key))
+        return false;
+    story_add(schedule->self, job, &key, REASON_LOG_WRONG_CLOCK_RUN_ENDED,
+              ledger_status_text(run->ended.status));
+    answer_run_ended(schedule->answers, &run->id);
+    runs_acknowledge(schedule->runs, &run->id, 1);
+    if (job)
+        known_remove(&job->attempts, &key); // or a later owner would act on its claim
+    discard_run(schedule, run, job);
+    return true;
+}
+
+// Writes the run's result and frees `run`.
+static void finish_run(struct schedule *schedule, struct run *run)
+{
+    const struct frame *ended = &run->ended;
+    const struct known_key key = run->key;
+    assert(run->state == RUN_ENDED);
+    ending_apply(run);
+    enum ledger_status status = ended->kind == FRAME_DENIED ? LEDGER_DENIED : ended->status;
+    if (run->is_cancelled && status != LEDGER_OK && status != LEDGER_DENIED)
+        status = LEDGER_CANCELLED;
+    log_flush(schedule->runs, &run->log);
+    struct job *job = job_of(schedule, run);
+    if (discard_if_premature(schedule, run, job))
+        return;
+    const struct reason reason = explain_result(schedule, job, run);
+    struct ledger_result result = {.occurrence = known_occurrence(run->job, run->life, &key),
+                                   .run = run->id,
+                                   .attempt = run->attempt,
+                                   .status = status,
+                                   .reason = reason.packed,
+                                   .started_ms = run->started_ms,
+                                   .ended_ms = ended->ended_ms ? ended->ended_ms : schedule->self->wall_ms,
+                                   .exit_code = ended->kind == FRAME_DENIED ? -1 : ended->exit_code,
+                                   .signal = ended->signal,
+                                   .output_bytes = run->log.offset,
+                                   .log = run->log.last,
+                                   .count = 1,
+                                   .generation = run->start.generation,
+                                   .definition = run->start.definition,
+                                   .usage = admission_usage(schedule, run)};
+    if (job)
+        ledger_writer_apply_result(job, &result, &schedule->self->id);
+    runs_end(schedule->runs, run);
+    if (!job || !coalesce_result(schedule->runs, job, &result)) {
+        runs_result_queued(schedule->runs, &result.run);
+        ledger_writer_write_result(schedule->ledger, &result);
+    }
+    answer_run_ended(schedule->answers, &result.run);
+    watch_result(&schedule->answers->watch, job, &result);
+    if (!job)
+        return;
+    runs_uncount(job);
+    schedule_run_ended(schedule, job, &key);
+    jobs_free_if_deleted(schedule->jobs, job);
+}
+
+static void finish_if_over(struct schedule *schedule, struct run *run)
+{
+    if (run->state == RUN_ENDED && !run->log.query &&
+        (run->output_ended || !run->started_ms ||
+         schedule->self->now_ms - run->ended_now_ms >= RUNS_OUTPUT_WAIT_MS))
+        finish_run(schedule, run);
+}
+
+static bool is_too_late(const struct schedule *schedule, const struct job *job, const struct run *run)
+{
+    return start_time_is_expired(schedule->jobs, job, &run->key) ||
+           schedule_is_too_late(schedule, job, &run->key, run->start.cause, run->attempt);
+}
+
+// Withdraws an unstarted run whose job was paused, changed or lost in the meantime, instead of resending
+// START.
+static void withdraw(struct schedule *schedule, struct run *run)
+{
+    struct job *job = job_of(schedule, run);
+    bool may_close = job && tenure_may_start(&job->tenure); // otherwise the next owner claims it again
+    if (may_close && start_time_is_expired(schedule->jobs, job, &run->key))
+        schedule_close_expired(schedule, job, &run->key);
+    else if (may_close && is_too_late(schedule, job, run))
+        schedule_close(schedule, job, &run->key, LEDGER_MISSED, REASON_CONST(MACHINE_SUSPENDED));
+    else if (may_close)
+        schedule_close(schedule, job, &run->key, job->suspension ? job->suspension->status : LEDGER_SKIPPED,
+                       job->suspension ? job->suspension->reason
+                                       : REASON_CONST(SCHEDULE_CHANGED_AFTER_CLAIM));
+    discard_run(schedule, run, job);
+}
+
+// Prepares START for a resend with the job's current definition. Returns false if the run must not start any
+// more.
+static bool renew_start(const struct schedule *schedule, struct run *run)
+{
+    const struct job *job = job_of(schedule, run);
+    bool is_manual = run->key.trigger == OCCURRENCE_ORDER;
+    if (!job || !job->row || job->suspension || !tenure_may_start(&job->tenure) ||
+        (!is_manual && job->spec.schedule_version != run->key.schedule_version) ||
+        is_too_late(schedule, job, run))
+        return false;
+    run->start.definition = job->spec.definition_id;
+    run->sent_ms = 0;
+    return true;
+}
+
+static void note_end(const struct schedule *schedule, struct run *run, const struct frame *frame)
+{
+    run->ended = *frame;
+    run->ended.data = (struct bytes){0};
+    run->ended_now_ms = schedule->self->now_ms;
+    run->state = RUN_ENDED;
+}
+
+// Handles a start condition that is false or still being evaluated. If the job has changed in the meantime,
+// the next tick handles that.
+static void handle_held(struct schedule *schedule, struct run *run, const struct frame *frame)
+{
+    struct job *job = job_of(schedule, run);
+    run->sent_ms = 0;
+    if (frame->rule == FRAME_RULE_PENDING || run->is_cancelled || !job || !job->row ||
+        !tenure_may_start(&job->tenure))
+        return;
+    condition_hold(schedule, job, run, frame->reason);
+    discard_run(schedule, run, job);
+}
+
+static void handle_denied(struct schedule *schedule, struct run *run, const struct frame *frame)
+{
+    if (run->state != RUN_STARTING)
+        return;
+    struct job *job = jobs_find(schedule->jobs, run->job);
+    bool is_edited = job && job->row && !hash_equal(&frame->start.definition, &job->spec.definition_id);
+    bool is_expired = frame->rule == RUNS_RULE_DUE && job && is_too_late(schedule, job, run);
+    // START was stale, arrived before RESUME, or raced with an edit. Resend it if the run may still start.
+    if (frame->rule == 0 || is_edited || is_expired) {
+        schedule->runs->needs_resume |= frame->rule == 0;
+        if (!renew_start(schedule, run))
+            withdraw(schedule, run);
+        return;
+    }
+    if (frame->rule == FRAME_RULE_NOT_NOW || frame->rule == FRAME_RULE_PENDING) {
+        handle_held(schedule, run, frame);
+        return;
+    }
+    if (job)
+        story_add(schedule->self, job, &run->key, REASON_LOG_RUNNER_DENIED, frame->rule, frame->reason);
+    note_end(schedule, run, frame);
+    finish_if_over(schedule, run);
+}
+
+// Records the start time and the lateness metric. Delays from a takeover or outage count as lateness; retry
+// delays do not.
+static void note_start(struct schedule *schedule, struct run *run, int64_t started_ms)
+{
+    const struct job *job = job_of(schedule, run);
+    bool is_first = job && job->row && run->attempt == 1;
+    run->started_ms = started_ms;
+    if (started_ms && run->ready_ms) // otherwise a previous process started the run
+        meter_count_start(&schedule->self->meter,
+                          run->started_ms -
+                              (is_first ? start_time_first_ms(schedule->jobs, job, &run->key, run->ready_ms)
+                                        : run->ready_ms));
+}
+
+static void handle_started(struct schedule *schedule, struct run *run, const struct frame *frame)
+{
+    if (run->state != RUN_STARTING)
+        return;
+    run->state = RUN_RUNNING;
+    note_start(schedule, run, frame->started_ms);
+    watch_result(&schedule->answers->watch, job_of(schedule, run),
+                 &(struct ledger_result){.occurrence = known_occurrence(run->job, run->life, &run->key),
+                                         .run = run->id,
+                                         .attempt = run->attempt,
+                                         .reason = REASON_CONST(RUNNING),
+                                         .started_ms = run->started_ms,
+                                         .exit_code = -1});
+    if (run->is_frozen) // an earlier STOP may have arrived before the runner knew the run
+        runs_signal(schedule->runs, run, FRAME_STOP);
+}
+
+static void handle_ended(struct schedule *schedule, struct run *run, const struct frame *frame)
+{
+    if (run->state == RUN_ENDED)
+        return;
+    if (!run->started_ms)
+        note_start(schedule, run, frame->started_ms);
+    // The command never ran, so there is no output to wait for
+    run->output_ended |= run->state == RUN_STARTING;
+    note_end(schedule, run, frame);
+    finish_if_over(schedule, run);
+}
+
+void run_events_frame(struct schedule *schedule, const struct frame *frame)
+{
+    struct run *run = runs_find(schedule->runs, &frame->run);
+    if (!run && runs_has(schedule->runs, &frame->run))
+        return; // a repeated frame for a run whose result is not durable yet
+    if (!run && (frame->kind == FRAME_RUNNING || frame->kind == FRAME_ENDED)) {
+        run = strays_adopt(schedule, frame);
+        if (!run && strays_hold(schedule, frame))
+            return;
+        if (!run && frame->kind == FRAME_ENDED)
+            runs_acknowledge(schedule->runs, &frame->run, 1);
+    }
+    if (!run)
+        return;
+    if (frame->kind == FRAME_STARTED)
+        handle_started(schedule, run, frame);
+    else if (frame->kind == FRAME_DENIED)
+        handle_denied(schedule, run, frame);
+    else if (frame->kind == FRAME_ENDED)
+        handle_ended(schedule, run, frame);
+}
+
+// Acknowledges the output of an unknown run without storing it, so that the process does not block on its
+// pipe.
+static void drop_output(struct schedule *schedule, const struct event_output *output)
+{
+    struct frame frame = {.kind = FRAME_SAVED, .run = output->run};
+    if (!output->data.size)
+        return;
+    frame.consumed[output->stream - 1] = output->position + output->data.size;
+    outbox_frame(&schedule->self->outbox, &frame);
+}
+
+void run_events_output(struct schedule *schedule, const struct event_output *output)
+{
+    struct run *run = runs_find(schedule->runs, &output->run);
+    if (!run) {
+        drop_output(schedule, output);
+        return;
+    }
+    log_add(schedule->runs, &run->log, output);
+    // Flush the first output immediately, for clients that follow the log.
+    if (schedule->self->now_ms - run->log.flushed_ms >= RUNS_TICK_MS)
+        log_tick(schedule->runs, &run->log);
+    if (!output->end) {
+        log_release(schedule->runs, &run->log, RUNS_RELEASE_BYTES);
+        return;
+    }
+    run->output_ended = true;
+    finish_if_over(schedule, run);
+}
+
+bool run_events_row(struct schedule *schedule, uint64_t query, const struct event_row *row)
+{
+    struct run *run = runs_find_query(schedule->runs, query);
+    if (run && row->kind == EVENT_ROW_SEGMENT)
+        log_resume_row(&run->log, &row->is.segment);
+    return run != NULL;
+}
+
+bool run_events_rows_done(struct schedule *schedule, uint64_t query, bool more)
+{
+    struct run *run = runs_find_query(schedule->runs, query);
+    if (!run)
+        return false;
+    log_resume_done(schedule->runs, &run->log, more);
+    finish_if_over(schedule, run);
+    return true;
+}
+
+// Resends an unanswered START with the current definition, since the original one may have been replaced.
+// Skips the run if the job no longer has this due time.
+static void resend_start(struct schedule *schedule, struct run *run, const struct job *job)
+{
+    bool is_manual = run->key.trigger == OCCURRENCE_ORDER;
+    const char *reason = NULL;
+    if (!job || !job->row || job->life != run->life)
+        reason = REASON_CONST(DELETED_BEFORE_START);
+    else if (!is_manual && job->spec.schedule_version != run->key.schedule_version)
+        reason = REASON_CONST(SCHEDULE_CHANGED_BEFORE_START);
+    else if (run->is_cancelled)
+        reason = REASON_CONST(CANCELLED_BEFORE_START);
+    else if (job->suspension)
+        reason = job->suspension->reason;
+    else if (is_too_late(schedule, job, run)) {
+        withdraw(schedule, run);
+        return;
+    }
+    if (!reason) {
+        run->start.definition = job->spec.definition_id;
+        if (!run->is_frozen) // the runner cannot freeze a run that it has not started
+            launch_resend(schedule, run);
+        return;
+    }
+    struct frame end = {.kind = FRAME_ENDED, .status = LEDGER_SKIPPED, .exit_code = -1};
+    reason_copy(end.reason, sizeof end.reason, reason);
+    note_end(schedule, run, &end);
+}
+
+// Writes a `lost` result for an unstarted run. The new owner was told that it runs here and is waiting for a
+// result.
+static void report_abandoned(struct schedule *schedule, const struct run *run, struct job *job)
+{
+    const struct ledger_result result = {.occurrence = jobs_occurrence(job, &run->key),
+                                         .run = run->id,
+                                         .attempt = run->attempt,
+                                         .status = LEDGER_LOST,
+                                         .reason = REASON_CONST(OWNER_CHANGED),
+                                         .ended_ms = schedule->self->wall_ms,
+                                         .exit_code = -1,
+                                         .count = 1,
+                                         .generation = run->start.generation,
+                                         .definition = run->start.definition};
+    ledger_writer_apply_result(job, &result, &schedule->self->id);
+    ledger_writer_write_result(schedule->ledger, &result);
+    watch_result(&schedule->answers->watch, job, &result);
+}
+
+static void check_start(struct schedule *schedule, struct run *run)
+{
+    struct job *job = jobs_find(schedule->jobs, run->job);
+    bool is_ours = !job || !job->row || job->life != run->life || tenure_may_start(&job->tenure);
+    // After a pause of this process, allow time to read the runner's pending replies.
+    uint64_t since_ms = MAX_OF(run->sent_ms, schedule->fleet->returned_ms);
+    // The clock may have been set back. For calendar jobs the runner uses the uncorrected clock.
+    int64_t correction_ms =
+        is_ours && job && job->row && job->spec.needs_clock ? schedule->self->clock.correction_ms : 0;
+    bool is_early = run->key.due_ms > schedule->self->wall_ms - MAX_OF(correction_ms, 0);
+    if (schedule->self->now_ms - since_ms < RUNS_START_AGAIN_MS || is_early)
+        return;
+    if (is_ours) {
+        resend_start(schedule, run, job);
+        return;
+    }
+    report_abandoned(schedule, run, job); // if the runner had started it, a reply would have arrived by now
+    discard_run(schedule, run, job);
+}
+
+void run_events_tick(struct schedule *schedule)
+{
+    if (schedule->runs->needs_resume) {
+        const struct frame frame = {.kind = FRAME_RESUME, .boottime_ns = schedule->self->boottime_ns};
+        outbox_frame(&schedule->self->outbox, &frame);
+        schedule->runs->needs_resume = false;
+        schedule->runs->tick_ms = 0;
+    }
+    if (schedule->self->now_ms < schedule->runs->tick_ms)
+        return;
+    schedule->runs->tick_ms = schedule->self->now_ms + RUNS_TICK_MS;
+    for (size_t i = schedule->runs->count; i-- > 0;) {
+        struct run *run = schedule->runs->items[i];
+        if (run->state == RUN_STARTING) {
+            check_start(schedule, run);
+            if (i >= schedule->runs->count || schedule->runs->items[i] != run)
+                continue;
+        }
+        ending_tick(schedule, run);
+        log_tick(schedule->runs, &run->log);
+        if (!run->output_ended)
+            log_release(schedule->runs, &run->log, 1);
+        finish_if_over(schedule, run);
+    }
+}

@@ -1,0 +1,29 @@
+// run_events.h - handles the runner's reports about runs.
+//
+// Advances runs through the state diagram in run/local_runs.h and writes their results, after which a retry or the
+// next queued run can start. An unanswered START is resent, or withdrawn if the job was paused, changed or
+// taken over in the meantime.
+#ifndef NODE_CORE_SCHEDULER_RUN_EVENTS_H
+#define NODE_CORE_SCHEDULER_RUN_EVENTS_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+struct event_output;
+struct event_row;
+struct frame;
+struct hash;
+struct schedule;
+
+// Handles a STARTED, DENIED, RUNNING or ENDED frame. For runs unknown to this process, see orphan_runs.h.
+void run_events_frame(struct schedule *schedule, const struct frame *frame);
+void run_events_output(struct schedule *schedule, const struct event_output *output);
+void run_events_tick(struct schedule *schedule); // called after every event
+// Deliver the stored output of an adopted run. Both return false if the query does not belong to this module.
+bool run_events_row(struct schedule *schedule, uint64_t query, const struct event_row *row);
+bool run_events_rows_done(struct schedule *schedule, uint64_t query, bool more);
+// Sends the runner the upstream results for a dependent run with this `cause`. Returns false if there is no
+// such run.
+bool run_events_send_upstream(struct schedule *schedule, const struct hash *cause);
+
+#endif

@@ -1,0 +1,401 @@
+#include "node/core/scheduler/schedule.h"
+
+#include "crdt/hlc_stamp.h"
+#include "node/calendar/due.h"
+#include "node/core/triggers/sources/run_cause.h"
+#include "node/core/event.h"
+#include "node/core/job/blackout.h"
+#include "node/core/job/fixed_delay.h"
+#include "node/core/job/jobs.h"
+#include "node/core/job/event_log.h"
+#include "node/ledger/occurrence.h"
+#include "node/ledger/retry.h"
+#include "node/core/membership/fleet.h"
+#include "node/core/run/coalesce_results.h"
+#include "node/core/run/local_runs.h"
+#include "node/core/scheduler/admission.h"
+#include "node/core/scheduler/concurrency_policy.h"
+#include "node/core/scheduler/launch.h"
+#include "node/core/scheduler/misfire.h"
+#include "node/core/scheduler/attempt_recovery.h"
+#include "node/core/scheduler/suspension.h"
+#include "node/core/scheduler/fanout.h"
+#include "node/core/state/self.h"
+#include "proto/base/heap.h"
+#include "proto/reason/reason.h"
+#include "proto/base/sorted.h"
+
+#include <stdio.h>
+
+bool schedule_run_due(struct schedule *schedule)
+{
+    struct heap_entry first;
+    for (int i = 0; i < SCHEDULE_STEP_JOBS; i++) {
+        if (!heap_first(&schedule->jobs->due, &first) || first.due_ms > schedule->self->wall_ms)
+            return false;
+        struct job *job = schedule->jobs->by_index[first.index];
+        assert(job); // freed jobs are removed from the heap
+        heap_remove(&schedule->jobs->due, first.index);
+        schedule_wake(schedule, job);
+    }
+    return true;
+}
+
+// Writes one claim for `shape->count` evenly spaced due times, and adds a pending attempt for each.
+static void claim_block(struct schedule *schedule, struct job *job, struct trigger_state *slot,
+                        const struct ledger_claim *shape)
+{
+    assert(job->tenure.role == TENURE_OWNER && job->tenure.epoch.number > 0);
+    assert(shape->count > 0 && (shape->count == 1 || shape->step_ms > 0));
+    struct known_key key = schedule_key(schedule, job, slot, shape->occurrence.due_ms);
+    struct ledger_claim block = schedule_claim_of(schedule, job, &key, 1);
+    block.count = shape->count;
+    block.step_ms = shape->step_ms;
+    schedule_write_claim(schedule, job, &block);
+    for (uint32_t i = 0; i < block.count; i++) {
+        key.due_ms = shape->occurrence.due_ms + (int64_t)(i * block.step_ms);
+        const struct jobs_pending pending = {
+            .key = key,
+            .attempt = 1,
+            .start_ms = start_time_ms(schedule->jobs, job, &key, schedule->self->wall_ms),
+            .step_ms = block.step_ms,
+            .cause =
+                start_time_is_caught_up(&key, schedule->self->wall_ms) ? FRAME_CATCH_UP : FRAME_SCHEDULED};
+        jobs_add_pending(job, &pending);
+    }
+    assert(key.due_ms > slot->cursor.decided_ms); // otherwise it would be claimed again and again
+    cursor_advance(&slot->cursor, key.due_ms);
+}
+
+// Returns how many evenly spaced due times, starting at `first_ms`, fit into one block claim.
+static uint32_t block_count(const struct trigger_state *slot, int64_t first_ms)
+{
+    if (!slot->block_step_ms)
+        return 1;
+    int64_t last_ms = first_ms, until_ms = first_ms + COALESCE_BLOCK_MS - 1, start_ms;
+    if (due_next_blackout(slot->compiled, first_ms, &start_ms))
+        until_ms = MIN_OF(until_ms, start_ms - 1);
+    uint64_t more =
+        due_count_between(slot->compiled, first_ms, until_ms, LIMIT_CLAIM_COUNT_MAX - 1, &last_ms);
+    // A short blackout could leave a gap in the block, so check that the spacing is even.
+    bool is_even = last_ms == first_ms + (int64_t)(more * slot->block_step_ms);
+    return is_even ? (uint32_t)more + 1 : 1;
+}
+
+// Counts the unclaimed due times at the start of the block.
+static uint32_t count_unknown(const struct schedule *schedule, const struct job *job,
+                              const struct trigger_state *slot, int64_t due_ms, uint32_t count)
+{
+    struct known_key key = schedule_key(schedule, job, slot, due_ms);
+    for (uint32_t i = 0; i < count; i++, key.due_ms += slot->block_step_ms)
+        if (known_find(&job->attempts, &key))
+            return i;
+    return count;
+}
+
+// Skips every occurrence of a fixed-delay trigger that fell into a blackout ending at `over_ms`.
+static void skip_interval(struct schedule *schedule, struct job *job, struct trigger_state *slot,
+                          int64_t due_ms, int64_t over_ms)
+{
+    assert(slot->end_period_ms > 0 && over_ms > due_ms);
+    struct known_key key = schedule_key(schedule, job, slot, due_ms);
+    int64_t more = (over_ms - 1 - due_ms) / slot->end_period_ms;
+    const struct ledger_verdict shape = {
+        .status = LEDGER_SKIPPED, .reason = REASON_CONST(BLACKOUT), .count = (uint64_t)more + 1};
+    cursor_advance(&slot->cursor, due_ms + more * slot->end_period_ms);
+    schedule_verdict(schedule, job, &key, slot->cursor.decided_ms, &shape);
+}
+
+static void claim_interval(struct schedule *schedule, struct job *job, struct trigger_state *slot)
+{
+    struct ledger_claim shape = {.count = 1};
+    int64_t *due_ms = &shape.occurrence.due_ms;
+    if (!fixed_delay_due_ms(schedule->jobs, job, slot, due_ms) ||
+        schedule_claim_time_ms(schedule, job, slot) > schedule->self->wall_ms)
+        return;
+    int64_t over_ms = blackout_slot_end_ms(slot, *due_ms);
+    if (over_ms)
+        skip_interval(schedule, job, slot, *due_ms, over_ms);
+    else
+        claim_block(schedule, job, slot, &shape);
+}
+
+static void claim_slot(struct schedule *schedule, struct job *job, struct trigger_state *slot)
+{
+    int64_t due_ms;
+    if (fixed_delay_is(slot)) {
+        claim_interval(schedule, job, slot);
+        claim_interval(schedule, job, slot); // again, in case the first call only skipped a blackout
+    }
+    if (!slot->compiled)
+        return;
+    misfire_slot(schedule, job, slot);
+    for (int claims = 0; claims < 1000; claims++) { // bounds the work per step; the next step continues
+        if (misfire_blackout(schedule, job, slot))
+            continue;
+        if (!due_next(slot->compiled, slot->cursor.decided_ms, &due_ms) ||
+            schedule_claim_time_ms(schedule, job, slot) > schedule->self->wall_ms)
+            return;
+        uint32_t count = count_unknown(schedule, job, slot, due_ms, block_count(slot, due_ms));
+        if (!count) { // already claimed
+            const struct known_key key = schedule_key(schedule, job, slot, due_ms);
+            cursor_advance(&slot->cursor, due_ms);
+            (void)recovery_known(schedule, job, &key);
+            continue;
+        }
+        const struct ledger_claim shape = {
+            .occurrence.due_ms = due_ms, .count = count, .step_ms = count > 1 ? slot->block_step_ms : 0};
+        claim_block(schedule, job, slot, &shape);
+    }
+}
+
+void schedule_abandon(struct schedule *schedule, struct job *job, const char *reason)
+{
+    for (size_t i = 0; i < job->pending.count; i++)
+        schedule_skip(schedule, job, &job->pending.items[i], reason);
+    jobs_clear_pending(schedule->jobs, job);
+    whole_abandon(schedule, job, reason);
+    coalesce_write_job(schedule->runs, job->name);
+}
+
+static bool is_too_late(const struct schedule *schedule, const struct job *job,
+                        const struct jobs_pending *pending)
+{
+    return schedule_is_too_late(schedule, job, &pending->key, jobs_pending_cause(schedule->jobs, pending),
+                                pending->attempt);
+}
+
+static void close_late(struct schedule *schedule, struct job *job, const struct jobs_pending *pending)
+{
+    const struct ledger_verdict shape = {.status = job->suspension ? job->suspension->status : LEDGER_MISSED,
+                                         .reason = job->suspension ? job->suspension->reason
+                                                                   : REASON_CONST(SUSPENDED_TOO_LONG)};
+    schedule_close_due(schedule, job, &pending->key, pending->step_ms, &shape);
+}
+
+void schedule_expire(struct schedule *schedule, struct job *job)
+{
+    size_t kept = 0;
+    if (!job->row || !tenure_may_start(&job->tenure) || schedule->self->storage == EVENT_STORAGE_FAILED)
+        return;
+    for (size_t i = 0; i < job->pending.count; i++) {
+        struct jobs_pending pending = job->pending.items[i];
+        if (is_too_late(schedule, job, &pending)) {
+            close_late(schedule, job, &pending);
+        } else if (!pending.entry && !schedule_may_start(schedule, job) &&
+                   schedule->self->wall_ms > admission_limit_ms(schedule, job, &pending)) {
+            admission_give_up(schedule, job, &pending);
+        } else {
+            job->pending.items[kept++] = pending;
+            continue;
+        }
+        jobs_leave_queue(schedule->jobs, job, &pending);
+    }
+    job->pending.count = kept;
+}
+
+// Poison-job guard: if two nodes died while running the job, skips the attempt and returns true for the next
+// hour. A manual run or a new definition overrides this.
+static bool is_quarantined(struct schedule *schedule, struct job *job, const struct jobs_pending *pending)
+{
+    struct retry_crashes ended = recovery_crash_context(schedule);
+    struct reason reason = {0};
+    int64_t since_ms =
+        MAX_OF(schedule->self->wall_ms - RETRY_PAUSE_MS, stamp_wall_ms(job->row->active->stamp));
+    if (schedule_is_admitted(job, pending))
+        return false;
+    bool is_blocked = pending->key.trigger != OCCURRENCE_ORDER && !known_is_backfill(&pending->key) &&
+                      retry_is_poison_job(&job->attempts, since_ms, &ended);
+    if (is_blocked) {
+        reason = reason_make(REASON_QUARANTINED, fleet_node_name(schedule->fleet, &ended.ids[0]),
+                             fleet_node_name(schedule->fleet, &ended.ids[1]));
+        schedule_skip(schedule, job, pending, reason.packed);
+    }
+    if (pending->key.trigger < job->trigger_count && job->triggers[pending->key.trigger].compiled)
+        (void)jobs_set_warning(&job->triggers[pending->key.trigger], reason.packed);
+    return is_blocked;
+}
+
+// Closes the pending attempt and returns true if it must not start any more.
+static bool close_if_obsolete(struct schedule *schedule, struct job *job, const struct jobs_pending *pending)
+{
+    const struct known_key *key = &pending->key;
+    const char *blackout = cause_blackout_reason(schedule->causes, job, key);
+    const struct known_due *due = known_find(&job->attempts, key);
+    struct frame_start start;
+    if (due && due->status == LEDGER_OK) // another node's run succeeded while this attempt waited
+        return true;
+    if (key->trigger != OCCURRENCE_ORDER && key->schedule_version != job->spec.schedule_version)
+        schedule_skip(schedule, job, pending, REASON_CONST(SCHEDULE_CHANGED_AFTER_CLAIM));
+    else if (known_is_event(key) && !cause_describe(schedule->causes, job, key, &start))
+        schedule_close(schedule, job, key, LEDGER_MISSED, REASON_CONST(CAUSE_EXPIRED));
+    else if (job->suspension && job->suspension->status == LEDGER_SKIPPED)
+        schedule_skip(schedule, job, pending, job->suspension->reason);
+    else if (blackout)
+        schedule_skip(schedule, job, pending, blackout);
+    else if (is_quarantined(schedule, job, pending))
+        return true;
+    else if (start_time_is_expired(schedule->jobs, job, key))
+        schedule_close_expired(schedule, job, key);
+    else if (is_too_late(schedule, job, pending))
+        close_late(schedule, job, pending);
+    else if (schedule->self->wall_ms > admission_limit_ms(schedule, job, pending))
+        admission_give_up(schedule, job, pending);
+    else if (concurrency_is_replaced(schedule, job, pending))
+        schedule_skip(schedule, job, pending, REASON_CONST(REPLACED));
+    else
+        return false;
+    return true;
+}
+
+// Admits an attempt by fanning it out, dispatching it or queueing it here. Returns false if it is no longer
+// pending here.
+static bool admit(struct schedule *schedule, struct job *job, struct jobs_pending *pending)
+{
+    if (!job->tenure.is_executor && jobs_is_fanout(job, &pending->key.target)) {
+        whole_begin(job, &pending->key);
+        return false;
+    }
+    if (!job->tenure.is_executor && handover_place(schedule, job, pending))
+        return false;
+    admission_enter(schedule, job, pending);
+    return true;
+}
+
+// Advances one pending attempt. Returns false if it was closed, dispatched or fanned out.
+static bool advance_pending(struct schedule *schedule, struct job *job, struct jobs_pending *pending)
+{
+    if (pending->start_ms > schedule->self->wall_ms) {
+        jobs_leave_queue(schedule->jobs, job, pending); // the clock may have been set back
+        return true;
+    }
+    if (close_if_obsolete(schedule, job, pending)) {
+        jobs_leave_queue(schedule->jobs, job, pending);
+        return false;
+    }
+    enum start_decision decision = pending->entry ? START_LATER : concurrency_decide(schedule, job, pending);
+    return decision == START_NOW ? admit(schedule, job, pending) : decision == START_LATER;
+}
+
+static void admit_pending(struct schedule *schedule, struct job *job)
+{
+    size_t kept = 0, count = job->pending.count;
+    for (size_t i = 0; i < count; i++) {
+        struct jobs_pending pending = job->pending.items[i];
+        if (advance_pending(schedule, job, &pending))
+            job->pending.items[kept++] = pending;
+    }
+    job->pending.count = kept;
+    if (!kept)
+        jobs_clear_pending(schedule->jobs, job);
+}
+
+// Removes an attempt from the pending list but leaves its entry in the run queue.
+static struct jobs_pending pop_pending(struct schedule *schedule, struct job *job, size_t at)
+{
+    struct jobs_pending pending = job->pending.items[at];
+    pending.cause = jobs_pending_cause(schedule->jobs, &pending);
+    SORTED_REMOVE(job->pending.items, job->pending.count, at);
+    job->pending.queued_count--;
+    if (!job->pending.count)
+        jobs_clear_pending(schedule->jobs, job);
+    return pending;
+}
+
+struct run *schedule_start(struct schedule *schedule, struct job *job, struct queue_entry *entry)
+{
+    struct run *run = NULL;
+    size_t at = 0;
+    while (at < job->pending.count && job->pending.items[at].entry != entry)
+        at++;
+    assert(at < job->pending.count);
+    if (!schedule_may_start(schedule, job) || job->pending.items[at].start_ms > schedule->self->wall_ms) {
+        jobs_leave_queue(schedule->jobs, job, &job->pending.items[at]);
+    } else {
+        bool is_over = close_if_obsolete(schedule, job, &job->pending.items[at]);
+        const struct jobs_pending pending = pop_pending(schedule, job, at);
+        run = is_over ? NULL : launch_run(schedule, job, &pending);
+        if (!run)
+            queue_remove(&schedule->jobs->queue, entry);
+    }
+    schedule_job(schedule, job);
+    return run;
+}
+
+void schedule_wake(struct schedule *schedule, struct job *job)
+{
+    if (job->streak && job->row) // the run that just ended may have tripped the circuit breaker
+        stall_update(schedule, job);
+    if (schedule_may_start(schedule, job)) {
+        for (size_t i = 0; !job->suspension && !job->tenure.is_executor && i < job->trigger_count; i++)
+            claim_slot(schedule, job, &job->triggers[i]);
+        admit_pending(schedule, job);
+        whole_advance(schedule, job);
+    }
+    schedule_job(schedule, job);
+}
+
+void schedule_run_ended(struct schedule *schedule, struct job *job, const struct known_key *key)
+{
+    if (job->row && job->tenure.role == TENURE_OWNER)
+        recovery_after_end(schedule, job, key);
+    schedule_wake(schedule, job);
+}
+
+void schedule_order(struct schedule *schedule, struct job *job, const struct hash *id, int64_t at_ms)
+{
+    const struct known_key key = {
+        .trigger = OCCURRENCE_ORDER, .target = jobs_target(schedule->jobs, job), .cause = *id};
+    if (recovery_known(schedule, job, &key))
+        return;
+    const struct jobs_pending pending = {
+        .key = key, .attempt = 1, .cause = FRAME_MANUAL, .start_ms = MAX_OF(at_ms, schedule->self->wall_ms)};
+    schedule_attempt(schedule, job, &pending);
+    schedule_job(schedule, job); // start at the end of the step, in case a pause arrives with the request
+}
+
+bool schedule_fire(struct schedule *schedule, struct job *job, uint16_t trigger, const struct hash *cause)
+{
+    const struct known_key key = cause_key(schedule->causes, job, trigger, cause);
+    if (!schedule_can_claim(schedule, job) || known_find(&job->attempts, &key))
+        return false;
+    const struct jobs_pending pending = {.key = key,
+                                         .attempt = 1,
+                                         .start_ms = schedule->self->wall_ms,
+                                         .cause = (uint8_t)cause_kind(schedule->causes, job, trigger)};
+    story_add(schedule->self, job, &key, REASON_LOG_TRIGGERED,
+              cause_explain(schedule->causes, job, &key).packed);
+    schedule_attempt(schedule, job, &pending);
+    schedule_job(schedule, job);
+    return true;
+}
+
+// Returns true if `run` is any attempt of the pending due time. Users name the failed run when they want to
+// cancel its retry.
+static bool matches_run(const struct job *job, const struct jobs_pending *pending, const struct run_id *run)
+{
+    const struct known_due *due = known_find(&job->attempts, &pending->key);
+    for (size_t i = 0; due && i < due->attempt_count; i++)
+        if (run_id_equal(&due->attempts[i].run, run))
+            return true;
+    return false;
+}
+
+void schedule_cancel(struct schedule *schedule, struct job *job, const struct run_id *run)
+{
+    size_t kept = 0;
+    for (size_t i = 0; i < job->pending.count; i++) {
+        struct jobs_pending pending = job->pending.items[i];
+        bool is_future = pending.key.due_ms > schedule->self->wall_ms && pending.cause == FRAME_SCHEDULED;
+        if (run ? !matches_run(job, &pending, run) : is_future) {
+            job->pending.items[kept++] = pending;
+            continue;
+        }
+        schedule_close(schedule, job, &pending.key, LEDGER_CANCELLED, REASON_CONST(CANCELLED_BEFORE_START));
+        jobs_leave_queue(schedule->jobs, job, &pending);
+    }
+    job->pending.count = kept;
+    handover_cancel(schedule, job, run);
+    coalesce_write_job(schedule->runs, job->name);
+    schedule_job(schedule, job);
+}

@@ -1,0 +1,151 @@
+// schedule.h - the scheduler: claims due times and starts, catches up, skips or retries them.
+//
+// The owner writes a claim shortly before the due time. At the due time it rechecks the job table and starts
+// the run, so the claim adds no delay. Unclaimed due times between a trigger's cursor and now were missed (or
+// skipped during a pause) and are recorded as one range; the last one is started if the job catches up. No
+// run starts early, or on a node that is neither the owner nor its chosen executor.
+//
+// The policies live in neighbouring modules: misfire.h (the due time has passed), suspension.h (the job is
+// suspended), concurrency_policy.h (another run is active) and attempt_recovery.h (a claim was abandoned). A due time that
+// passes them all enters the run queue (admission.h) and is launched from there (queue_dispatch.h). Alternatively
+// it is dispatched to another node (remote_dispatch.h) or fanned out into tasks (fanout.h).
+#ifndef NODE_CORE_SCHEDULER_SCHEDULE_H
+#define NODE_CORE_SCHEDULER_SCHEDULE_H
+
+#include "node/core/job/start_time.h"
+#include "node/ledger/attempts.h"
+#include "node/core/scheduler/queue_dispatch.h"
+#include "node/core/scheduler/remote_dispatch.h"
+#include "node/core/scheduler/orphan_runs.h"
+#include "proto/local/runner_frame.h"
+#include "proto/record/ledger.h"
+
+struct job;
+struct jobs_pending;
+struct trigger_state;
+struct queue_entry;
+struct run;
+
+enum {
+    SCHEDULE_AHEAD_MS = 2000,              // a claim is written this long before its due time
+    SCHEDULE_LATE_MS = START_TIME_LATE_MS, // a later start counts as catch-up
+    SCHEDULE_STEP_JOBS = 1024,             // jobs woken per step, so that this node keeps answering its peers
+    SCHEDULE_SENT_COUNT_MAX = 4096,        // definitions per second sent to the runner in advance
+    SCHEDULE_QUEUE_MAX = 256,              // pending due times per job; further ones are skipped or missed
+};
+
+struct schedule {
+    struct self *self;
+    struct fleet *fleet;
+    struct net *net;
+    struct jobs *jobs;
+    struct ledger *ledger;
+    struct answers *answers;
+    struct causes *causes;
+    struct runs *runs;
+    struct permits *permits;
+    struct strays strays;
+    struct dispatch dispatch;
+    struct handover handover;
+    struct self_pause_reading *breaker_reads; // owned; circuit breaker queries in progress, sorted by id
+    size_t breaker_read_count, breaker_read_capacity;
+    uint64_t sent_until_ms; // monotonic end of the current one-second rate-limit window
+    size_t sent_count;      // definitions sent to the runner in that window
+};
+
+bool schedule_can_run(const struct schedule *schedule, const struct job *job); // ignores who owns the job
+// Returns true if this node owns the job and may claim and start its runs now.
+bool schedule_can_claim(const struct schedule *schedule, const struct job *job);
+// Returns true if this node may start the job's pending attempts, as owner or as remote executor.
+bool schedule_may_start(const struct schedule *schedule, const struct job *job);
+// Counts the job's due times that are running or queued, on any node.
+uint32_t schedule_count_active(const struct schedule *schedule, const struct job *job);
+// Returns true if the startup clock check is done and, for a job that depends on the clock, no correction is
+// in effect.
+bool schedule_clock_is_settled(const struct schedule *schedule, const struct job *job);
+// Returns the wall time of the trigger's next claim, or INT64_MAX if there is none.
+int64_t schedule_claim_time_ms(const struct schedule *schedule, const struct job *job,
+                               const struct trigger_state *slot);
+// Returns true if the concurrency policy was already applied: by the owner for a dispatched attempt, or to a
+// task's fan-out run.
+bool schedule_is_admitted(const struct job *job, const struct jobs_pending *pending);
+// Returns true if the job is below its concurrency limit and no pending attempt takes precedence.
+bool schedule_is_unblocked(const struct schedule *schedule, const struct job *job,
+                           const struct jobs_pending *pending);
+// Returns true if a first attempt, delayed only by this machine, is now so late that the runner would reject
+// it.
+bool schedule_is_too_late(const struct schedule *schedule, const struct job *job, const struct known_key *key,
+                          enum frame_cause cause, uint32_t attempt);
+
+// Wakes the jobs that are due. Returns true if it stopped at SCHEDULE_STEP_JOBS, so that more may be due.
+bool schedule_run_due(struct schedule *schedule);
+// Recomputes the job's next wake time after a change. Runs that are already due start at the end of the step,
+// so that a pause arriving with the definition takes effect first.
+void schedule_job(struct schedule *schedule, struct job *job);
+// Claims and starts the job's due runs and records missed ones. Has no effect unless this node may start the
+// job.
+void schedule_wake(struct schedule *schedule, struct job *job);
+// Rechecks and launches the attempt that holds `entry`, and returns the run, which takes over the entry.
+// Returns NULL, and frees the entry, if nothing is started.
+struct run *schedule_start(struct schedule *schedule, struct job *job, struct queue_entry *entry);
+// Handles the result of a local or remote run: schedules a retry, or admits the next pending run.
+void schedule_run_ended(struct schedule *schedule, struct job *job, const struct known_key *key);
+// Claims a manual run that starts no earlier than `at_ms`. `id` is the record id of the run request.
+void schedule_order(struct schedule *schedule, struct job *job, const struct hash *id, int64_t at_ms);
+// Claims and starts one occurrence of an event trigger (triggers/triggers.h). Returns false if it is already
+// known, or if the job cannot start now, in which case a later scan finds it again.
+bool schedule_fire(struct schedule *schedule, struct job *job, uint16_t trigger, const struct hash *cause);
+
+// --- pending attempts ---
+
+bool schedule_is_waiting(const struct job *job, const struct known_key *key);
+// Claims an attempt for this node and adds it to the job's pending list.
+void schedule_attempt(struct schedule *schedule, struct job *job, const struct jobs_pending *pending);
+// Closes pending attempts that can no longer start in time, for example because the job is suspended.
+void schedule_expire(struct schedule *schedule, struct job *job);
+// Skips all pending attempts and started fan-out runs. Used when the job is deleted or changes its kind.
+void schedule_abandon(struct schedule *schedule, struct job *job, const char *reason);
+// Cancels the attempts of the due time with this `run`, or of all current due times if `run` is NULL.
+void schedule_cancel(struct schedule *schedule, struct job *job, const struct run_id *run);
+
+// --- writing claims and skip records ---
+
+struct known_key schedule_key(const struct schedule *schedule, const struct job *job,
+                              const struct trigger_state *slot, int64_t due_ms);
+// Builds this node's claim for one due time, without writing it.
+struct ledger_claim schedule_claim_of(struct schedule *schedule, const struct job *job,
+                                      const struct known_key *key, uint32_t attempt);
+// Returns the generation used in a pending run's id: the one in the owner's claim for a dispatched attempt,
+// otherwise this node's own.
+uint64_t schedule_generation(const struct schedule *schedule, const struct job *job,
+                             const struct known_key *key);
+// Sends the runner the definition of a job with pending attempts, if not yet sent. Rate-limited, because the
+// runner would have to read a whole flood of definitions before the first START.
+void schedule_send_definition(struct schedule *schedule, struct job *job);
+// Writes the claim and sends the definition to the runner, like schedule_send_definition.
+void schedule_write_claim(struct schedule *schedule, struct job *job, const struct ledger_claim *claim);
+// Writes a skip record, with the status and reason of `shape`, for the trigger's due times from its cursor to
+// `until_ms`, and advances the cursor. Returns their number.
+uint64_t schedule_settle_slot(struct schedule *schedule, struct job *job, struct trigger_state *slot,
+                              int64_t until_ms, const struct ledger_verdict *shape);
+// Writes a skip record for the `shape->count` due times from `first` to `last_ms`. Does not move the cursor.
+void schedule_verdict(struct schedule *schedule, struct job *job, const struct known_key *first,
+                      int64_t last_ms, const struct ledger_verdict *shape);
+// Closes one due time without a run. The record may be delayed briefly and merged with its neighbours
+// (run/coalesce_results.h).
+void schedule_close(struct schedule *schedule, struct job *job, const struct known_key *key,
+                    enum ledger_status status, const char *reason);
+// Like schedule_close, for due times that are `step_ms` apart. With 0 the record is written immediately.
+void schedule_close_due(struct schedule *schedule, struct job *job, const struct known_key *key,
+                        uint64_t step_ms, const struct ledger_verdict *shape);
+// Writes the result of a local attempt that ran no command. `shape` gives the status, reason and optional
+// started_ms.
+void schedule_close_attempt(struct schedule *schedule, struct job *job, const struct known_due *due,
+                            const struct known_attempt *attempt, const struct ledger_result *shape);
+// Closes a due time whose deadline has passed (job/start_time.h).
+void schedule_close_expired(struct schedule *schedule, struct job *job, const struct known_key *key);
+// Closes a pending attempt as `skipped`.
+void schedule_skip(struct schedule *schedule, struct job *job, const struct jobs_pending *pending,
+                   const char *reason);
+
+#endif

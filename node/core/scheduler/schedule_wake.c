@@ -1,0 +1,166 @@
+#include "node/core/scheduler/schedule.h"
+
+#include "node/calendar/due.h"
+#include "node/core/event.h"
+#include "node/core/job/blackout.h"
+#include "node/core/job/fixed_delay.h"
+#include "node/core/job/jobs.h"
+#include "node/core/job/owner.h"
+#include "node/ledger/rollout.h"
+#include "node/ledger/circuit_breaker.h"
+#include "node/core/membership/fleet.h"
+#include "node/core/scheduler/admission.h"
+#include "node/core/scheduler/misfire.h"
+#include "node/core/clock/clock_trust.h"
+#include "node/core/state/self.h"
+#include "proto/record/definition.h"
+#include "proto/base/heap.h"
+
+bool schedule_can_run(const struct schedule *schedule, const struct job *job)
+{
+    return job->row && !job->spec.is_denied && !job->problem && schedule_clock_is_settled(schedule, job) &&
+           schedule->self->storage != EVENT_STORAGE_FAILED && schedule->self->slots &&
+           jobs_runs_on(schedule->jobs, job, &schedule->self->id) &&
+           owner_trusts_clock(schedule->jobs, job, &schedule->self->id) &&
+           owner_knows_zone(schedule->jobs, job, &schedule->self->id);
+}
+
+bool schedule_can_claim(const struct schedule *schedule, const struct job *job)
+{
+    return job->tenure.role == TENURE_OWNER && (!job->streak || job->streak->is_read) &&
+           schedule_can_run(schedule, job);
+}
+
+bool schedule_may_start(const struct schedule *schedule, const struct job *job)
+{
+    return job->tenure.is_executor ? schedule_can_run(schedule, job) : schedule_can_claim(schedule, job);
+}
+
+int64_t schedule_claim_time_ms(const struct schedule *schedule, const struct job *job,
+                               const struct trigger_state *slot)
+{
+    int64_t due_ms;
+    if (fixed_delay_is(slot)) {
+        if (!fixed_delay_due_ms(schedule->jobs, job, slot, &due_ms))
+            return INT64_MAX;
+        int64_t over_ms = blackout_slot_end_ms(slot, due_ms);
+        return over_ms ? over_ms : due_ms - SCHEDULE_AHEAD_MS;
+    }
+    if (!slot->compiled || !due_next(slot->compiled, slot->cursor.decided_ms, &due_ms))
+        return INT64_MAX;
+    int64_t end_ms = blackout_end_ms(slot->compiled, due_ms);
+    return end_ms ? end_ms : due_ms - SCHEDULE_AHEAD_MS;
+}
+
+// Returns true if the due time is running on another node or as tasks. A stopped rollout does not count.
+static bool is_active_elsewhere(const struct schedule *schedule, const struct job *job,
+                                const struct known_due *due)
+{
+    const struct known_attempt *open = known_open_attempt(due);
+    if (known_find_fanout(due))
+        return !rollout_is_stopped(due, jobs_resumed_ms(job));
+    if (!open || !job->tenure.epoch.number || ledger_epoch_compare(&open->running, &job->tenure.epoch) != 0 ||
+        jobs_is_task(job, &due->key.target))
+        return false;
+    return !fleet_is_gone(schedule->fleet, &open->executor);
+}
+
+uint32_t schedule_count_active(const struct schedule *schedule, const struct job *job)
+{
+    uint32_t count = job->spec.fanout_kind ? 0 : job->run_count + job->pending.queued_count;
+    for (size_t i = 0; i < job->attempts.count; i++)
+        count += is_active_elsewhere(schedule, job, &job->attempts.items[i]);
+    return count;
+}
+
+bool schedule_is_waiting(const struct job *job, const struct known_key *key)
+{
+    for (size_t i = 0; i < job->pending.count; i++)
+        if (known_key_compare(&job->pending.items[i].key, key) == 0)
+            return true;
+    return false;
+}
+
+// Returns true if `pending` is a backfill run and a regular attempt is also due, which takes precedence.
+static bool is_preceded(const struct schedule *schedule, const struct job *job,
+                        const struct jobs_pending *pending)
+{
+    for (size_t i = 0; i < job->pending.count && job->pending.items[i].start_ms <= schedule->self->wall_ms;
+         i++)
+        if (!known_is_backfill(&job->pending.items[i].key))
+            return known_is_backfill(&pending->key);
+    return false;
+}
+
+bool schedule_is_admitted(const struct job *job, const struct jobs_pending *pending)
+{
+    return job->tenure.is_executor || jobs_is_task(job, &pending->key.target);
+}
+
+// Returns the most runs of the job that the runner allows on one node. After a takeover, more due times than
+// that may be active.
+static uint32_t local_run_limit(const struct definition *definition)
+{
+    return definition_parallel_count(definition) *
+           (definition->parts.kind == PARTS_SHARDS ? definition->parts.count : 1);
+}
+
+bool schedule_is_unblocked(const struct schedule *schedule, const struct job *job,
+                           const struct jobs_pending *pending)
+{
+    if (schedule_is_admitted(job, pending))
+        return job->run_count + job->pending.queued_count <
+               local_run_limit(jobs_definition(schedule->jobs, job));
+    uint32_t count = schedule_count_active(schedule, job);
+    bool is_below_limit = !count || count < jobs_definition(schedule->jobs, job)->max_parallel;
+    return is_below_limit && !is_preceded(schedule, job, pending);
+}
+
+// Returns when a pending attempt next needs attention: at its start time if nothing blocks it, otherwise at
+// its deadline or wait limit.
+static int64_t next_check_ms(const struct schedule *schedule, const struct job *job,
+                             const struct jobs_pending *pending)
+{
+    if (!pending->entry && (pending->cause != FRAME_QUEUED || schedule_is_unblocked(schedule, job, pending)))
+        return pending->start_ms;
+    int64_t deadline_ms = start_time_deadline_ms(schedule->jobs, job, &pending->key);
+    if (start_time_is_expired(schedule->jobs, job, &pending->key))
+        return MAX_OF(schedule->self->wall_ms, pending->start_ms);
+    int64_t last_ms = MIN_OF(deadline_ms < schedule->self->wall_ms ? INT64_MAX : deadline_ms,
+                             admission_limit_ms(schedule, job, pending));
+    return last_ms == INT64_MAX ? INT64_MAX : last_ms + 1;
+}
+
+void schedule_job(struct schedule *schedule, struct job *job)
+{
+    int64_t wake_ms = INT64_MAX;
+    if (schedule_may_start(schedule, job)) {
+        for (size_t i = 0; !job->suspension && !job->tenure.is_executor && i < job->trigger_count; i++)
+            wake_ms = MIN_OF(wake_ms, schedule_claim_time_ms(schedule, job, &job->triggers[i]));
+        for (size_t i = 0; i < job->pending.count; i++)
+            wake_ms = MIN_OF(wake_ms, next_check_ms(schedule, job, &job->pending.items[i]));
+    } else {
+        jobs_leave_queue_all(schedule->jobs, job);
+    }
+    if (wake_ms == INT64_MAX)
+        heap_remove(&schedule->jobs->due, job->index);
+    else
+        heap_set(&schedule->jobs->due, job->index, wake_ms);
+}
+
+bool schedule_is_too_late(const struct schedule *schedule, const struct job *job, const struct known_key *key,
+                          enum frame_cause cause, uint32_t attempt)
+{
+    bool is_on_time = cause == FRAME_SCHEDULED || cause == FRAME_CATCH_UP;
+    bool is_late =
+        // Cheap test that avoids decoding the definition
+        schedule->self->wall_ms > key->due_ms + SCHEDULE_LATE_MS;
+    return is_on_time && attempt == 1 && is_late &&
+           schedule->self->wall_ms > misfire_latest_ms(schedule, job, key);
+}
+
+bool schedule_clock_is_settled(const struct schedule *schedule, const struct job *job)
+{
+    const struct clock *clock = &schedule->self->clock;
+    return clock->was_checked && !(job->spec.needs_clock && clock->correction_ms);
+}

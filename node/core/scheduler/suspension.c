@@ -1,0 +1,248 @@
+#include "node/core/scheduler/suspension.h"
+
+#include "crdt/authority_log.h"
+#include "crdt/hlc_stamp.h"
+#include "crdt/table_job.h"
+#include "crdt/table_record.h"
+#include "node/calendar/due.h"
+#include "node/calendar/instant.h"
+#include "node/calendar/text/phrase.h"
+#include "node/core/event.h"
+#include "node/core/job/jobs.h"
+#include "node/core/job/owner.h"
+#include "node/core/job/event_log.h"
+#include "node/ledger/circuit_breaker.h"
+#include "node/core/membership/fleet.h"
+#include "node/core/scheduler/misfire.h"
+#include "node/core/scheduler/schedule.h"
+#include "node/core/scheduler/self_pause.h"
+#include "node/core/state/self.h"
+#include "proto/base/arena.h"
+#include "proto/record/change.h"
+#include "proto/base/ids.h"
+#include "proto/record/ledger.h"
+#include "proto/reason/reason.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+enum { NOTE_SIZE_MAX = 100 }; // bytes of a pause's note that are copied into the reason
+
+struct cause { // why a job is suspended
+    enum ledger_status status;
+    int64_t from_ms; // wall time at which it began, or 0 if unknown
+    struct reason reason;
+};
+
+// Returns the oldest active pause, or NULL, and the number of active pauses.
+static const struct table_record *first_pause(const struct table_job *row, int64_t wall_ms, size_t *ret_count)
+{
+    const struct table_record *first = NULL, *pause = NULL;
+    *ret_count = 0;
+    while (row && (pause = table_job_next_pause(row, pause))) {
+        if (pause->until_ms && wall_ms >= pause->until_ms)
+            continue;
+        ++*ret_count;
+        if (!first || pause->stamp < first->stamp)
+            first = pause;
+    }
+    return first;
+}
+
+// Copies the pause's note, truncated at a character boundary if necessary.
+static void copy_note(const struct table_record *record, char out[NOTE_SIZE_MAX + sizeof "..."])
+{
+    struct arena arena = {0};
+    struct pause pause;
+    table_record_pause(record, &arena, &pause);
+    reason_copy(out, NOTE_SIZE_MAX + 1, pause.note);
+    if (pause.note && pause.note[strlen(out)])
+        strcat(out, "...");
+    arena_deinit(&arena);
+}
+
+static struct cause explain_pause(const struct schedule *schedule, const struct job *job)
+{
+    char note[NOTE_SIZE_MAX + sizeof "..."];
+    size_t count;
+    const struct table_record *pause =
+        first_pause(jobs_row(schedule->jobs, job->name), schedule->self->wall_ms, &count);
+    if (!pause)
+        return (struct cause){LEDGER_SKIPPED, 0, reason_make(REASON_PAUSED, "", 0, "", 0)};
+    struct node_id signer = table_record_signer(pause);
+    const struct authority_log_operator *user =
+        authority_log_find_operator(&schedule->self->authority, &signer);
+    copy_note(pause, note);
+    return (struct cause){
+        LEDGER_SKIPPED, stamp_wall_ms(pause->stamp),
+        reason_make(REASON_PAUSED, user ? user->name : "", pause->until_ms, note, count > 1 ? count : 0)};
+}
+
+static void find_cause(const struct schedule *schedule, const struct job *job, struct cause *ret)
+{
+    *ret = (struct cause){0};
+    int64_t failed_ms = self_pause_ms(schedule, job);
+    if (job->spec.is_paused) {
+        *ret = explain_pause(schedule, job);
+    } else if (job->spec.is_denied) {
+        ret->status = LEDGER_DENIED;
+        reason_append(&ret->reason, reason_string(job->problem, "cause").text);
+    } else if (failed_ms) {
+        ret->status = LEDGER_SKIPPED;
+        ret->reason = reason_make(REASON_SELF_PAUSED, failed_ms,
+                                  jobs_definition(schedule->jobs, job)->pause_after, job->name);
+    } else if (job->spec.is_per_node && schedule->self->drained) {
+        ret->status = LEDGER_SKIPPED;
+        ret->reason = reason_make(REASON_DRAINED);
+    } else if (job->spec.is_per_node && schedule->self->is_ready &&
+               !owner_trusts_clock(schedule->jobs, job, &schedule->self->id)) {
+        ret->status = LEDGER_BLOCKED;
+        ret->reason = owner_explain_clock(schedule->jobs, job, &schedule->self->id, "this node");
+    } else if (job->spec.is_per_node && jobs_zone_problem(schedule->jobs, job)) {
+        ret->status = LEDGER_BLOCKED;
+        reason_append(&ret->reason, jobs_zone_problem(schedule->jobs, job));
+    } else if (job->problem && reason_code(job->problem) != REASON_ZONE_LOADING) {
+        ret->status = LEDGER_BLOCKED;
+        reason_append(&ret->reason, job->problem);
+    }
+}
+
+bool stall_may_settle(const struct schedule *schedule, const struct job *job)
+{
+    return job->suspension && schedule->self->is_ready && schedule->self->storage != EVENT_STORAGE_FAILED &&
+           schedule_clock_is_settled(schedule, job) &&
+           (!job->spec.needs_clock || fleet_trusts_clock(schedule->fleet, &schedule->self->id, 0)) &&
+           (job->tenure.role == TENURE_OWNER || job->ranking.records_skips);
+}
+
+static void settle(struct schedule *schedule, struct job *job, struct trigger_state *slot, int64_t until_ms)
+{
+    const struct ledger_verdict shape = {.status = job->suspension->status,
+                                         .reason = job->suspension->reason};
+    int64_t *stretch_ms = &job->suspension->stretch_ms[slot->trigger], first_ms;
+    if (!slot->compiled)
+        return;
+    if (!*stretch_ms) // due times from before the suspension count as missed
+        (void)misfire_miss(schedule, job, slot, MIN_OF(job->suspension->from_ms, until_ms));
+    if (!due_next(slot->compiled, slot->cursor.decided_ms, &first_ms) || first_ms > until_ms)
+        return;
+    if (!*stretch_ms)
+        *stretch_ms = first_ms;
+    cursor_reset(&slot->cursor, *stretch_ms - 1); // the new skip record covers the whole range again
+    uint64_t *counter = meter_outcome(&schedule->self->meter, shape.status, shape.reason), before = *counter;
+    (void)schedule_settle_slot(schedule, job, slot, until_ms, &shape);
+    uint64_t *counted = &job->suspension->counted[slot->trigger];
+    *counter -= MIN_OF(*counter - before, *counted);
+    *counted += *counter - before;
+}
+
+static void settle_now(struct schedule *schedule, struct job *job)
+{
+    for (size_t i = 0; i < job->trigger_count; i++) {
+        struct trigger_state *slot = &job->triggers[i];
+        int64_t until_ms = schedule->self->wall_ms, first_ms;
+        if (!slot->compiled || !due_next(slot->compiled, slot->cursor.decided_ms, &first_ms))
+            continue;
+        if (job->suspension->status == LEDGER_BLOCKED)
+            until_ms -= MAX_OF(misfire_window_ms(jobs_definition(schedule->jobs, job), slot, first_ms),
+                               (int64_t)SCHEDULE_LATE_MS);
+        settle(schedule, job, slot, until_ms);
+    }
+}
+
+static void clear_suspension(struct job *job)
+{
+    free(job->suspension);
+    job->suspension = NULL;
+}
+
+// A clock's estimated error drifts all the time, which is not a new cause.
+static bool is_same_cause(const char *old, const char *new)
+{
+    char stored[sizeof((struct jobs_stall *)0)->reason];
+    reason_copy(stored, sizeof stored, new);
+    return strcmp(old, stored) == 0 ||
+           (reason_find(old, REASON_NODE_CLOCK_IMPRECISE) && reason_find(new, REASON_NODE_CLOCK_IMPRECISE));
+}
+
+void stall_update(struct schedule *schedule, struct job *job)
+{
+    struct cause cause;
+    self_pause_update(schedule, job);
+    find_cause(schedule, job, &cause);
+    bool is_same_status = cause.status == (job->suspension ? job->suspension->status : LEDGER_OPEN);
+    if (is_same_status && !job->suspension)
+        return;
+    if (is_same_status && is_same_cause(job->suspension->reason, cause.reason.packed)) {
+        reason_copy(job->suspension->reason, sizeof job->suspension->reason, cause.reason.packed);
+        return;
+    }
+    if (is_same_status) // the job has been suspended without a break
+        cause.from_ms = job->suspension->from_ms;
+    // Record the due times so far under the old reason.
+    if (stall_may_settle(schedule, job))
+        settle_now(schedule, job);
+    clear_suspension(job);
+    if (cause.status == LEDGER_OPEN)
+        return;
+    job->suspension = base_alloc(1, sizeof *job->suspension);
+    *job->suspension = (struct jobs_stall){.status = cause.status,
+                                           .from_ms = cause.from_ms,
+                                           .since_ms = schedule->self->wall_ms,
+                                           .write_ms = schedule->self->wall_ms + STALL_FIRST_MS};
+    reason_copy(job->suspension->reason, sizeof job->suspension->reason, cause.reason.packed);
+    if (reason_code(cause.reason.packed) == REASON_SELF_PAUSED)
+        story_write(schedule->self, job, NULL, cause.reason.packed);
+}
+
+void stall_flush(struct schedule *schedule, struct job *job)
+{
+    if (stall_may_settle(schedule, job))
+        settle_now(schedule, job);
+}
+
+void stall_end(struct schedule *schedule, struct job *job, int64_t end_ms)
+{
+    bool may_settle = stall_may_settle(schedule, job);
+    for (size_t i = 0; may_settle && i < job->trigger_count; i++)
+        settle(schedule, job, &job->triggers[i], MIN_OF(end_ms, schedule->self->wall_ms));
+    clear_suspension(job);
+}
+
+// Closes due attempts that were claimed before the suspension. Attempts of a blocked job keep waiting.
+static void close_pending(struct schedule *schedule, struct job *job)
+{
+    size_t kept = 0;
+    assert(job->suspension && job->tenure.role == TENURE_OWNER);
+    for (size_t i = 0; i < job->pending.count; i++) {
+        struct jobs_pending pending = job->pending.items[i];
+        bool is_over =
+            job->suspension->status != LEDGER_BLOCKED && pending.start_ms <= schedule->self->wall_ms;
+        if (!is_over) {
+            job->pending.items[kept++] = pending;
+            continue;
+        }
+        jobs_leave_queue(schedule->jobs, job, &pending);
+        schedule_close(schedule, job, &pending.key, job->suspension->status, job->suspension->reason);
+    }
+    job->pending.count = kept;
+}
+
+int64_t stall_next_write_ms(int64_t since_ms, int64_t wall_ms)
+{
+    int64_t length_ms = MAX_OF(wall_ms - since_ms, (int64_t)STALL_FIRST_MS);
+    return wall_ms + MIN_OF((STALL_GROWTH - 1) * length_ms, (int64_t)STALL_LONGEST_MS);
+}
+
+void stall_tick(struct schedule *schedule, struct job *job)
+{
+    if (!job->row || !stall_may_settle(schedule, job))
+        return;
+    if (job->tenure.role == TENURE_OWNER)
+        close_pending(schedule, job);
+    if (schedule->self->wall_ms < job->suspension->write_ms)
+        return;
+    job->suspension->write_ms = stall_next_write_ms(job->suspension->since_ms, schedule->self->wall_ms);
+    settle_now(schedule, job);
+}

@@ -1,0 +1,26 @@
+// query_id.h - ids of disk queries. An id names the module that sent the query, so that core.c can route the
+// result rows directly to that module.
+#ifndef NODE_CORE_STATE_QUERY_ID_H
+#define NODE_CORE_STATE_QUERY_ID_H
+
+#include <stdint.h>
+
+struct self;
+
+enum query_owner {
+    QUERY_API, // a client's request; the same id is used when other nodes are queried for it
+    QUERY_PEER,
+    QUERY_ANTI_ENTROPY,
+    QUERY_TAKEOVER,
+    QUERY_RUN_LOG,
+    QUERY_CIRCUIT_BREAKER,
+    QUERY_HEALTH,
+    QUERY_METRICS,
+};
+
+// Returns an id that is unique within this process. It is never 0, which is reserved for the rows loaded at
+// startup. Consecutive calls with the same owner return consecutive ids.
+uint64_t query_id_new(struct self *self, enum query_owner owner);
+enum query_owner query_id_owner(uint64_t id);
+
+#endif

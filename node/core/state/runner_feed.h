@@ -1,0 +1,24 @@
+// runner_feed.h - sends the runner the signed records that it needs to authorize runs independently.
+//
+// The runner does not trust the network process; it receives the original signed records and verifies them
+// again. Records that stop jobs are pushed at once, while definitions are sent on request.
+#ifndef NODE_CORE_STATE_RUNNER_FEED_H
+#define NODE_CORE_STATE_RUNNER_FEED_H
+
+#include "proto/base/bytes.h"
+
+struct hash;
+struct node_id;
+struct self;
+
+// Sends the runner its initial state, after either process has started.
+void runner_feed_all(struct self *self);
+// Sends all pause, resume and delete records that are in effect.
+void runner_feed_stops(struct self *self);
+// Sends the records that authenticate a node: its admission and the chain that it depends on.
+void runner_feed_node(struct self *self, const struct node_id *id);
+// Sends a job table record, or an event together with proof of its signer. Does nothing if the id is unknown.
+void runner_feed_record(struct self *self, const struct hash *id);
+void runner_feed_bytes(struct self *self, struct bytes envelope); // sends one complete signed record
+
+#endif

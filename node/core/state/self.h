@@ -1,0 +1,76 @@
+// self.h - this node's own state: identity, current time, replicated data and pending effects.
+//
+// Every core module depends on this one. State about other nodes starts in membership/fleet.h.
+#ifndef NODE_CORE_STATE_SELF_H
+#define NODE_CORE_STATE_SELF_H
+
+#include "crdt/authority_log.h"
+#include "crdt/directory.h"
+#include "crdt/event_set.h"
+#include "crdt/hlc_stamp.h"
+#include "crdt/table.h"
+#include "gossip/random.h"
+#include "node/core/event.h"
+#include "node/core/clock/clock_trust.h"
+#include "node/core/state/outbox.h"
+#include "node/core/state/time_zones.h"
+#include "proto/base/address.h"
+#include "proto/record/envelope.h"
+#include "proto/base/ids.h"
+#include "proto/base/limits.h"
+#include "proto/record/member.h"
+#include "proto/local/metrics.h"
+#include "proto/base/name.h"
+
+struct self {
+    struct node_id id;
+    struct envelope_signer signer;
+    uint8_t datagram_secret[32];
+    struct fleet_id fleet;
+    uint8_t instance[16];
+    uint64_t generation; // boot counter of this process; part of its run ids
+    uint64_t announced;  // generation announced to peers; raised to override a clone (clone/clone_detection.h)
+    uint64_t booted_ms;  // monotonic time at which this process started
+    struct address addresses[LIMIT_ADDRESS_COUNT_MAX];
+    size_t address_count;
+    enum member_confined confined;
+    char confined_text[LIMIT_TEXT_SIZE_MAX];
+    char version[NAME_ROOM];
+    bool drained;
+    bool is_expelled;          // this node has learned that it was expelled
+    uint16_t slots;            // number of processes that the runner can run at once; may be 0
+    struct resources capacity; // resources available for runs; points into `resources`
+    struct resources_item resources[RESOURCES_COUNT_MAX];
+
+    bool is_booted, is_loaded;
+    bool is_runner_ready; // the runner has reported the runs in progress
+    bool is_ready;        // the disk is loaded and the runner is ready, so this node may own jobs
+    enum event_storage storage;
+    uint64_t settled_ticket; // all writes up to this ticket have completed
+
+    // The time of the event being handled.
+    uint64_t now_ms;
+    int64_t wall_ms;
+    uint64_t boottime_ns;
+    struct clock clock;
+    struct stamp_clock stamps;
+    struct random random; // the core's only source of randomness
+
+    struct authority_log authority;
+    struct directory directory;
+    struct table table;
+    struct event_set events; // unexpired custom events (sources/custom_events.h)
+    struct zones zones;
+
+    struct meter meter;
+    struct outbox outbox;
+    uint64_t last_query;     // counter for query ids
+    uint64_t rejected;       // number of records and packets rejected since startup
+    struct effort {          // work done in the current step; the simulator checks it against limits
+        uint64_t scores;     // (job, node) rendezvous scores computed
+        uint64_t signatures; // peer signatures verified
+        bool is_brief;       // this step does not work on the backlog of earlier steps (core.c)
+    } effort;
+};
+
+#endif

@@ -1,0 +1,37 @@
+// time_zones.h - cache of the time zones that jobs use, as read by the runner from this machine.
+//
+// Only the runner reads zone files, so both processes use the same data. A zone is requested once and sent
+// again whenever its file changes (intake/jobs_update.h). Missing zones are announced to peers, because a
+// node cannot own a job whose zone it lacks (job/owner.h).
+#ifndef NODE_CORE_STATE_TIME_ZONES_H
+#define NODE_CORE_STATE_TIME_ZONES_H
+
+#include "proto/record/member.h"
+#include "proto/base/name.h"
+
+struct self;
+
+struct zones_item {
+    char name[NAME_ROOM * 2];
+    struct zone *zone; // owned; NULL if the zone is missing or not loaded yet
+    char problem[160]; // why the zone is missing, or "" if it is loaded or still loading
+};
+
+struct zones {
+    struct zones_item *items; // owned
+    size_t count, capacity;
+    char version[MEMBER_ZONE_DATA_ROOM]; // version of this machine's tzdata, or "" if unknown
+    struct member_zones known;           // zone availability as announced to peers
+};
+
+void zones_deinit(struct zones *zones);
+// Subscribes to the tzdata version from the runner. The version is announced to peers (proto/record/member.h).
+void zones_want_version(struct self *self);
+// Returns the zone, requesting it from the runner on first use. Otherwise returns NULL and sets *ret_problem,
+// which is "" while the zone is still loading.
+const struct zone *zones_find(struct self *self, const char *name, const char **ret_problem);
+struct zones_item *zones_find_item(const struct zones *zones, const char *name); // NULL if never requested
+// Returns why a requested zone is missing, or NULL if it is loaded or still loading.
+const char *zones_problem(const struct zones *zones, const char *name);
+
+#endif

@@ -1,0 +1,437 @@
+#include "node/core/transport/table_sync.h"
+
+#include "crdt/authority_log.h"
+#include "crdt/directory.h"
+#include "crdt/directory_record.h"
+#include "crdt/event_set.h"
+#include "crdt/reconcile.h"
+#include "crdt/table.h"
+#include "crdt/table_record.h"
+#include "gossip/members.h"
+#include "gossip/random.h"
+#include "node/core/membership/fleet.h"
+#include "node/core/state/self.h"
+#include "node/core/transport/links.h"
+#include "node/core/transport/net.h"
+#include "proto/record/envelope.h"
+#include "proto/peer/message.h"
+#include "proto/base/sorted.h"
+
+#include <stdlib.h>
+
+// What can be requested from a peer. The two member topics use MESSAGE_MEMBERS_WANT (SYNC_MEMBERS_TOO is the
+// request sent in return); the others are the first byte of MESSAGE_RECONCILE.
+enum sync_topic { SYNC_TABLE = 1, SYNC_DIRECTORY, SYNC_MEMBERS, SYNC_EVENTS, SYNC_MEMBERS_TOO };
+
+enum {
+    SYNC_BATCH_BYTES = 8 * 1024, // record bytes per message; all their signatures are verified in one step
+    SYNC_MARKS_BYTES = 60 * 1024,
+    SYNC_NOT_HEARD = 0xffff, // age value in MESSAGE_MEMBERS for a node never heard from
+    // A larger backlog would break the stream; the rest waits for the next repair
+    SYNC_UNREAD_SIZE_MAX = 2 * 1024 * 1024,
+    SYNC_WAITING_OF_SENDER = SYNC_WAITING_COUNT_MAX / 8,
+};
+
+void sync_deinit(struct sync *sync)
+{
+    for (size_t i = 0; i < sync->waiting_count; i++)
+        buffer_deinit(&sync->waiting[i].envelope);
+    free(sync->waiting);
+    *sync = (struct sync){0};
+}
+
+// Collects records and sends them in messages of bounded size.
+struct batch {
+    struct net *net;
+    const struct node_id *to;
+    struct bytes items[MESSAGE_LIST_MAX];
+    size_t count, bytes;
+};
+
+static void send_repair(struct net *net, const struct node_id *to, enum message_type type,
+                        const struct buffer *body)
+{
+    net->sync.repair_bytes += body->size;
+    links_send(net, to, type, buffer_view(body));
+}
+
+static void batch_flush(struct batch *batch)
+{
+    struct buffer body = {0};
+    if (batch->count && links_unread_size(batch->net, batch->to) < SYNC_UNREAD_SIZE_MAX) {
+        message_list_encode(batch->items, batch->count, &body);
+        send_repair(batch->net, batch->to, MESSAGE_RECORDS, &body);
+        buffer_deinit(&body);
+    }
+    batch->count = batch->bytes = 0;
+}
+
+static void batch_add(struct batch *batch, struct bytes record)
+{
+    if (batch->count == MESSAGE_LIST_MAX || (batch->count && batch->bytes + record.size > SYNC_BATCH_BYTES))
+        batch_flush(batch);
+    batch->items[batch->count++] = record;
+    batch->bytes += record.size + 4;
+}
+
+static struct bytes find_record(struct net *net, const struct hash *id)
+{
+    const struct record_id wanted = {*id};
+    const struct table_record *in_table = table_find_record(&net->self->table, &wanted);
+    if (in_table)
+        return table_record_bytes(in_table);
+    const struct directory_record *in_directory = directory_find_record(&net->self->directory, &wanted);
+    if (in_directory)
+        return directory_record_bytes(in_directory);
+    const struct event_set_item *event = event_set_find(&net->self->events, id);
+    return event ? buffer_view(&event->envelope) : (struct bytes){0};
+}
+
+// Sends the records with these ids, skipping any that we do not have.
+static void send_records(struct net *net, const struct node_id *to, const struct record_id *ids, size_t count)
+{
+    struct batch batch = {.net = net, .to = to};
+    for (size_t i = 0; i < count; i++) {
+        struct bytes record = find_record(net, &ids[i].hash);
+        if (record.size)
+            batch_add(&batch, record);
+    }
+    batch_flush(&batch);
+}
+
+static struct reconcile_view view_of(struct net *net, enum sync_topic topic)
+{
+    if (topic == SYNC_EVENTS)
+        return event_set_live(&net->self->events);
+    return topic == SYNC_TABLE ? table_live(&net->self->table) : directory_live(&net->self->directory);
+}
+
+void sync_on_bulk(struct net *net, const struct node_id *from, bool is_new)
+{
+    net->sync.bulk_sender = *from;
+    net->sync.bulk_until_ms = net->self->now_ms + SYNC_BULK_MS;
+    if (is_new)
+        gossip_flood(net->fleet->gossip);
+}
+
+static bool is_in_bulk(const struct net *net)
+{
+    return net->self->now_ms < net->sync.bulk_until_ms;
+}
+
+// Returns true if a request on this topic is still pending, in which case another would only duplicate the
+// reply.
+static bool is_pending(const struct net *net, const struct node_id *node, enum sync_topic topic)
+{
+    const struct link *link = links_find_node(net, node);
+    if (!link || !(link->topics & 1u << topic))
+        return false;
+    return !link->is_open || (topic == SYNC_MEMBERS && net->self->now_ms < link->queried_ms + SYNC_RETRY_MS);
+}
+
+// Sends a request, marks its topic as pending on the link, and frees `body`.
+static void send_request(struct net *net, const struct node_id *node, enum sync_topic topic,
+                         struct buffer *body)
+{
+    const bool is_members = topic == SYNC_MEMBERS || topic == SYNC_MEMBERS_TOO;
+    send_repair(net, node, is_members ? MESSAGE_MEMBERS_WANT : MESSAGE_RECONCILE, body);
+    struct link *link = links_find_node(net, node);
+    if (link)
+        link->topics |= 1u << topic;
+    if (link && topic == SYNC_MEMBERS)
+        link->queried_ms = net->self->now_ms;
+    buffer_deinit(body);
+}
+
+static void start_reconcile(struct net *net, const struct node_id *node, enum sync_topic topic)
+{
+    struct buffer body = {0};
+    if (is_pending(net, node, topic))
+        return;
+    struct reconcile_view view = view_of(net, topic);
+    buffer_add_u8(&body, (uint8_t)topic);
+    reconcile_start(&view, random_u64(&net->self->random), &body);
+    send_request(net, node, topic, &body);
+}
+
+// Returns true if the member's record is included in member lists. Nodes that left are, since a new node
+// cannot learn of them otherwise. Dead nodes are not, since each node detects failures itself.
+static bool is_shared(const struct members_node *member)
+{
+    return member->record.size && (members_is_live(member) || member->state == MEMBERS_LEFT);
+}
+
+// Returns a 64-bit fingerprint of the member's record: the start of its signature.
+static uint64_t mark_of(const struct members_node *member)
+{
+    struct reader reader = reader_of(buffer_view(&member->record));
+    (void)reader_bytes(&reader, ENVELOPE_SIGNATURE_OFFSET);
+    return reader_u64(&reader);
+}
+
+// Returns true if we need no update about this member. For a node that is unconfirmed or suspected we do,
+// because a peer may have heard from it.
+static bool is_settled(const struct members_node *member)
+{
+    return is_shared(member) && (members_is_trusted(member) || member->state == MEMBERS_LEFT);
+}
+
+static void request_members(struct net *net, const struct node_id *node, enum sync_topic topic)
+{
+    const struct members *members = gossip_members(net->fleet->gossip);
+    struct buffer body = {0};
+    if (is_pending(net, node, topic))
+        return;
+    buffer_add_u8(&body, topic == SYNC_MEMBERS_TOO);
+    buffer_add_u16(&body, 0); // the count, stored below
+    for (size_t i = 0; i < members->count && body.size < SYNC_MARKS_BYTES; i++)
+        if (is_settled(members->nodes[i]))
+            buffer_add_u64(&body, mark_of(members->nodes[i]));
+    bytes_store(body.size / sizeof(uint64_t), body.data + 1, 2);
+    send_request(net, node, topic, &body);
+}
+
+static int compare_marks(const void *left, const void *right)
+{
+    const uint64_t *a = left, *b = right;
+    return (*a > *b) - (*a < *b);
+}
+
+static void flush_members(struct net *net, const struct node_id *to, struct buffer *body)
+{
+    if (links_unread_size(net, to) >= SYNC_UNREAD_SIZE_MAX)
+        buffer_clear(body);
+    send_repair(net, to, MESSAGE_MEMBERS, body);
+    buffer_deinit(body);
+}
+
+// Sends the member records whose fingerprints are not in `marks`, each with the time since that node last
+// replied, so the requester need not probe them all. Returns how many of `marks` are settled here too.
+static size_t send_members(struct net *net, const struct node_id *to, const uint64_t *marks, size_t count)
+{
+    size_t shared_count = 0;
+    const struct members *members = gossip_members(net->fleet->gossip);
+    struct buffer body = {0};
+    size_t own = 0; // our own record goes first: the peer must know us before we can vouch for others
+    while (!members_is_self(members, members->nodes[own]))
+        own++;
+    for (size_t i = 0; i < members->count; i++) {
+        const struct members_node *member = members->nodes[(own + i) % members->count];
+        const uint64_t mark = mark_of(member);
+        bool is_marked = bsearch(&mark, marks, count, sizeof mark, compare_marks) != NULL;
+        shared_count += is_marked && is_settled(member);
+        if (is_marked || !is_shared(member))
+            continue;
+        if (body.size + member->record.size > SYNC_BATCH_BYTES)
+            flush_members(net, to, &body);
+        uint64_t age_ms = gossip_vouch_ms(net->fleet->gossip, member);
+        buffer_add_u16(&body, (uint16_t)member->record.size);
+        buffer_add_u16(&body, (uint16_t)MIN_OF(age_ms, (uint64_t)SYNC_NOT_HEARD));
+        buffer_add(&body, member->record.data, member->record.size);
+    }
+    flush_members(net, to, &body);
+    return shared_count;
+}
+
+bool sync_on_members_want(struct net *net, const struct node_id *from, struct bytes body)
+{
+    struct reader reader = {.rest = body};
+    const bool is_return_request = reader_u8(&reader) != 0;
+    const size_t count = reader_u16(&reader);
+    if (reader.failed || count > reader.rest.size / sizeof(uint64_t))
+        return false;
+    AUTO_FREE uint64_t *marks = base_alloc(count + 1, sizeof *marks);
+    for (size_t i = 0; i < count; i++)
+        marks[i] = reader_u64(&reader);
+    qsort(marks, count, sizeof *marks, compare_marks);
+    if (send_members(net, from, marks, count) < count && !is_return_request)
+        request_members(net, from, SYNC_MEMBERS_TOO);
+    return true;
+}
+
+bool sync_members(struct net *net, const struct node_id *from, struct bytes body)
+{
+    for (size_t i = 0; i < net->links.count; i++)
+        if (node_id_equal(&net->links.items[i]->node, from))
+            net->links.items[i]->topics &= ~(1u << SYNC_MEMBERS);
+    struct reader reader = reader_of(body);
+    while (reader.rest.size && !reader.failed) {
+        size_t size = reader_u16(&reader);
+        uint16_t age_ms = reader_u16(&reader);
+        struct bytes envelope = reader_bytes(&reader, size);
+        if (!reader.failed)
+            sync_member_record(net, envelope, from, age_ms == SYNC_NOT_HEARD ? GOSSIP_NOT_VOUCHED : age_ms);
+    }
+    return !reader.failed;
+}
+
+void sync_request_authority(struct net *net, const struct node_id *node)
+{
+    CLEANUP(buffer_deinit) struct buffer body = {0};
+    buffer_add_u64(
+        &body, net->self->authority.has_fork ? 1 : authority_log_get_head(&net->self->authority).number + 1);
+    links_send(net, node, MESSAGE_AUTHORITY, buffer_view(&body));
+}
+
+void sync_repair(struct net *net, const struct node_id *node, enum gossip_what what)
+{
+    switch (what) {
+    case GOSSIP_MEMBERS:
+        request_members(net, node, SYNC_MEMBERS);
+        return;
+    case GOSSIP_TABLE:
+        if (is_in_bulk(net))
+            return;
+        start_reconcile(net, node, SYNC_DIRECTORY);
+        start_reconcile(net, node, SYNC_TABLE);
+        start_reconcile(net, node, SYNC_EVENTS);
+        return;
+    case GOSSIP_AUTHORITY:
+        sync_request_authority(net, node);
+        return;
+    case GOSSIP_WHAT_COUNT:
+        return;
+    }
+}
+
+void sync_on_first_peer(struct net *net, const struct node_id *node)
+{
+    start_reconcile(net, node, SYNC_DIRECTORY);
+    request_members(net, node, SYNC_MEMBERS);
+}
+
+bool sync_on_authority(struct net *net, const struct node_id *from, struct bytes body)
+{
+    struct reader reader = reader_of(body);
+    uint64_t number = reader_u64(&reader);
+    if (reader.failed)
+        return false;
+    struct batch batch = {.net = net, .to = from};
+    for (size_t i = authority_log_index_of(&net->self->authority, number);
+         i < net->self->authority.entry_count; i++)
+        batch_add(&batch, buffer_view(&net->self->authority.entries[i]->envelope));
+    batch_flush(&batch);
+    return true;
+}
+
+bool sync_reconcile(struct net *net, const struct node_id *from, struct bytes body)
+{
+    CLEANUP(buffer_deinit) struct buffer answer = {0};
+    CLEANUP(record_queue_deinit) struct record_queue missing = {0};
+    struct reader reader = reader_of(body);
+    uint8_t topic = reader_u8(&reader);
+    if (reader.failed || (topic != SYNC_TABLE && topic != SYNC_DIRECTORY && topic != SYNC_EVENTS))
+        return false;
+    if (topic == SYNC_TABLE && is_in_bulk(net) && !node_id_equal(from, &net->sync.bulk_sender))
+        return true;
+    struct reconcile_view view = view_of(net, (enum sync_topic)topic);
+    buffer_add_u8(&answer, topic);
+    int outcome = reconcile_answer(&view, reader.rest, &answer, &missing);
+    if (outcome == 0)
+        send_repair(net, from, MESSAGE_RECONCILE, &answer);
+    if (outcome != RECONCILE_MALFORMED)
+        send_records(net, from, missing.ids, missing.count);
+    return outcome != RECONCILE_MALFORMED;
+}
+
+void sync_announced(struct net *net, const struct node_id *from, const struct hash *id)
+{
+    CLEANUP(buffer_deinit) struct buffer body = {0};
+    if (find_record(net, id).size)
+        return;
+    message_ids_encode(id, 1, &body);
+    links_send(net, from, MESSAGE_WANT, buffer_view(&body));
+}
+
+bool sync_on_want(struct net *net, const struct node_id *from, struct bytes body)
+{
+    const struct hash *ids;
+    size_t count;
+    if (message_ids_decode(body, &ids, &count))
+        return false;
+    send_records(net, from, (const struct record_id *)ids, count);
+    return true;
+}
+
+bool sync_is_membership(struct bytes envelope)
+{
+    return envelope.size && envelope.data[0] >= ENVELOPE_ALIVE && envelope.data[0] <= ENVELOPE_SUSPICION;
+}
+
+static bool is_waiting(const struct sync *sync, struct bytes envelope)
+{
+    for (size_t i = 0; i < sync->waiting_count; i++)
+        if (bytes_equal(buffer_view(&sync->waiting[i].envelope), envelope))
+            return true;
+    return false;
+}
+
+// Asks the sender of a waiting record for its authority log and directory, at most once per second. Not done
+// for membership records, whose admissions arrive by gossip anyway.
+static void request_missing(struct net *net, struct sync_waiting *kept)
+{
+    struct sync *sync = &net->sync;
+    if (node_id_is_zero(&kept->from) || sync_is_membership(buffer_view(&kept->envelope)))
+        return;
+    for (size_t i = 0; i < sync->waiting_count; i++)
+        if (node_id_equal(&sync->waiting[i].from, &kept->from) && sync->waiting[i].requested_ms &&
+            net->self->now_ms - sync->waiting[i].requested_ms < SYNC_RETRY_MS)
+            return;
+    kept->requested_ms = net->self->now_ms;
+    sync_request_authority(net, &kept->from);
+    start_reconcile(net, &kept->from, SYNC_DIRECTORY);
+}
+
+void sync_drop_waiting(struct sync *sync, size_t at)
+{
+    buffer_deinit(&sync->waiting[at].envelope);
+    SORTED_REMOVE(sync->waiting, sync->waiting_count, at);
+}
+
+// Evicts the oldest waiting record, or the sender's own oldest if the sender has used up its share.
+static void evict_waiting(struct sync *sync, const struct node_id *from)
+{
+    size_t count = 0, first = 0;
+    for (size_t i = sync->waiting_count; i-- > 0;) {
+        if (!node_id_equal(&sync->waiting[i].from, from))
+            continue;
+        count++;
+        first = i;
+    }
+    sync_drop_waiting(sync, count >= SYNC_WAITING_OF_SENDER ? first : 0);
+}
+
+void sync_forget(struct net *net, const struct node_id *from)
+{
+    for (size_t i = net->sync.waiting_count; i-- > 0 && !net->sync.is_retrying;)
+        if (node_id_equal(&net->sync.waiting[i].from, from))
+            sync_drop_waiting(&net->sync, i);
+}
+
+static void keep_waiting(struct net *net, const struct node_id *from, struct bytes envelope, bool is_listed)
+{
+    struct sync *sync = &net->sync;
+    if (sync->is_retrying || is_waiting(sync, envelope))
+        return;
+    if (sync->waiting_count == SYNC_WAITING_COUNT_MAX)
+        evict_waiting(sync, from);
+    struct sync_waiting *kept = APPEND(sync->waiting, sync->waiting_count, sync->waiting_capacity);
+    *kept = (struct sync_waiting){.from = *from, .is_listed = is_listed};
+    buffer_add(&kept->envelope, envelope.data, envelope.size);
+    request_missing(net, kept);
+}
+
+void sync_wait(struct net *net, const struct node_id *from, struct bytes envelope)
+{
+    keep_waiting(net, from, envelope, false);
+}
+
+void sync_member_record(struct net *net, struct bytes envelope, const struct node_id *from,
+                        uint64_t vouched_ms)
+{
+    struct gossip_record record = {.is_repair = true, .vouched_ms = vouched_ms};
+    if (from)
+        record.from = *from;
+    if (!fleet_add_record(net->fleet, envelope, &record) && from)
+        keep_waiting(net, from, envelope, true);
+}

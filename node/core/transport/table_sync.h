@@ -1,0 +1,75 @@
+// table_sync.h - anti-entropy for the job table, directory, custom events and authority log.
+//
+// Fetches records that are too large for a rumor. When pings show that two nodes differ, repairs what gossip
+// missed by set reconciliation (crdt/reconcile.h), which transfers little more than the difference. Records
+// with an unknown signer wait until the records that authorize the signer arrive. The ledger is synced
+// separately, by replication/anti_entropy.h.
+#ifndef NODE_CORE_TRANSPORT_TABLE_SYNC_H
+#define NODE_CORE_TRANSPORT_TABLE_SYNC_H
+
+#include "gossip/gossip.h"
+#include "proto/base/bytes.h"
+#include "proto/base/ids.h"
+
+struct net;
+
+enum {
+    SYNC_WAITING_COUNT_MAX = 512, // limit on records that wait for their signer to become known
+    SYNC_RETRY_MS = 1000,         // minimum interval between requests to one peer
+    SYNC_BULK_COUNT = 16,         // this many new table records in one message indicate a bulk transfer
+    SYNC_BULK_MS = 150,           // how long a bulk transfer suppresses table sync with other peers
+};
+
+struct sync_waiting {
+    struct node_id from;
+    struct buffer envelope; // owned
+    uint64_t requested_ms;  // time at which the sender was asked for the missing records, or 0
+    bool is_listed;         // came from a member list, so it is not gossiped further
+};
+
+struct sync {
+    struct sync_waiting *waiting; // owned
+    size_t waiting_count, waiting_capacity;
+    bool is_retrying;           // the waiting records are being retried, so none may be added
+    struct node_id bulk_sender; // the peer that is sending us the table in bulk
+    uint64_t bulk_until_ms;     // time until which the bulk transfer counts as active
+    uint64_t repair_bytes;      // repair bytes sent since startup
+};
+
+void sync_deinit(struct sync *sync);
+
+// Starts a repair with `node`, whose fingerprint for `what` has persistently differed from ours.
+void sync_repair(struct net *net, const struct node_id *node, enum gossip_what what);
+// Requests the directory and member list from the first node that replies after startup.
+void sync_on_first_peer(struct net *net, const struct node_id *node);
+// Records that `from` is sending the table in bulk. `is_new` means that other peers may be missing the
+// records too.
+void sync_on_bulk(struct net *net, const struct node_id *from, bool is_new);
+// Requests the authority log entries that `node` has beyond ours.
+void sync_request_authority(struct net *net, const struct node_id *node);
+// Fetches a record that was announced by id because it is too large for a rumor, unless we already have it.
+void sync_announced(struct net *net, const struct node_id *from, const struct hash *id);
+
+// Queues a record whose signer or invite is unknown, and asks the sender for the records that it depends on.
+void sync_wait(struct net *net, const struct node_id *from, struct bytes envelope);
+// Removes a waiting record after it was accepted or rejected.
+void sync_drop_waiting(struct sync *sync, size_t at);
+// Drops the waiting records from a node that is no longer trusted.
+void sync_forget(struct net *net, const struct node_id *from);
+
+// Returns true for a membership record (kinds 30-32), which goes to gossip instead of ingest/ingest.h.
+bool sync_is_membership(struct bytes envelope);
+// Verifies and applies a membership record, or queues it if its signer is unknown. `from` is NULL for a
+// record from disk. `vouched_ms` is how long ago the sender knows the signer to have replied, or
+// GOSSIP_NOT_VOUCHED.
+void sync_member_record(struct net *net, struct bytes envelope, const struct node_id *from,
+                        uint64_t vouched_ms);
+
+// Message handlers. Each returns false if the message is malformed.
+bool sync_on_want(struct net *net, const struct node_id *from, struct bytes body);
+bool sync_on_authority(struct net *net, const struct node_id *from, struct bytes body);
+bool sync_reconcile(struct net *net, const struct node_id *from, struct bytes body);
+bool sync_on_members_want(struct net *net, const struct node_id *from, struct bytes body);
+bool sync_members(struct net *net, const struct node_id *from, struct bytes body);
+
+#endif

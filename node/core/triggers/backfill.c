@@ -1,0 +1,46 @@
+#include "node/core/triggers/backfill.h"
+
+#include "node/calendar/due.h"
+#include "node/calendar/trigger.h"
+#include "node/core/job/jobs.h"
+#include "node/ledger/attempts.h"
+#include "node/core/scheduler/schedule.h"
+#include "node/core/state/self.h"
+#include "proto/record/change.h"
+#include "proto/local/runner_frame.h"
+#include "proto/base/ids.h"
+
+static void claim_range(struct schedule *schedule, struct job *job, const struct jobs_pending *shape,
+                        const struct trigger *trigger, int64_t until_ms)
+{
+    struct jobs_pending pending = *shape;
+    while (trigger_next(trigger, pending.key.due_ms, &pending.key.due_ms) && pending.key.due_ms <= until_ms)
+        if (!known_find(&job->attempts, &pending.key))
+            schedule_attempt(schedule, job, &pending);
+}
+
+void backfill_order(struct schedule *schedule, struct job *job, const struct hash *id,
+                    const struct order *order)
+{
+    struct jobs_pending shape = {.key = {.schedule_version = job->spec.schedule_version,
+                                         .target = jobs_target(schedule->jobs, job),
+                                         .cause = *id},
+                                 .attempt = 1,
+                                 .cause = FRAME_BACKFILL,
+                                 .start_ms = schedule->self->wall_ms};
+    int64_t until_ms = MIN_OF(order->until_ms, schedule->self->wall_ms), last_ms;
+    uint64_t count = 0;
+    if (!schedule_can_claim(schedule, job) || until_ms < order->from_ms)
+        return;
+    for (size_t i = 0; i < job->trigger_count; i++)
+        if (job->triggers[i].compiled)
+            count += trigger_count_between(due_trigger(job->triggers[i].compiled), order->from_ms - 1,
+                                           until_ms, BACKFILL_COUNT_MAX + 1, &last_ms);
+    for (size_t i = 0; count <= BACKFILL_COUNT_MAX && i < job->trigger_count; i++) {
+        shape.key.trigger = job->triggers[i].trigger;
+        shape.key.due_ms = order->from_ms - 1;
+        if (job->triggers[i].compiled)
+            claim_range(schedule, job, &shape, due_trigger(job->triggers[i].compiled), until_ms);
+    }
+    schedule_job(schedule, job);
+}

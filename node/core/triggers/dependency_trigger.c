@@ -1,0 +1,154 @@
+#include "node/core/triggers/dependency_trigger.h"
+
+#include "crdt/hlc_stamp.h"
+#include "node/core/triggers/sources/run_cause.h"
+#include "node/core/triggers/sources/trigger_sources.h"
+#include "node/core/triggers/sources/job_completions.h"
+#include "node/core/triggers/sources/upstream_match.h"
+#include "node/core/effect.h"
+#include "node/core/job/jobs.h"
+#include "node/ledger/attempts.h"
+#include "node/core/scheduler/blackout_skip.h"
+#include "node/core/scheduler/misfire.h"
+#include "node/core/scheduler/schedule.h"
+#include "node/core/state/outbox.h"
+#include "node/core/state/self.h"
+#include "proto/record/definition.h"
+#include "proto/record/ledger.h"
+#include "proto/base/limits.h"
+#include "proto/base/name.h"
+#include "proto/reason/reason.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#define HOUR_MS (3600 * 1000LL)
+
+struct budget { // the last hour's starts for one upstream job, or for a whole fan-in trigger
+    size_t started;
+    bool is_reported; // a skip for exceeding the limit was already recorded
+};
+
+static void count_due(const struct schedule *schedule, const struct known_due *due, struct budget *budget)
+{
+    int64_t since_ms = schedule->self->wall_ms - HOUR_MS;
+    if (due && due->attempt_count)
+        budget->started += due->attempts[0].claimed_ms > since_ms;
+    else if (due)
+        budget->is_reported |= due->status == LEDGER_SKIPPED && due->settled_ms > since_ms;
+}
+
+static struct budget budget_of(const struct schedule *schedule, const struct job *job,
+                               const struct known_key *key, const char *upstream)
+{
+    struct budget budget = {0};
+    struct known_key other = *key;
+    for (size_t i = 0; upstream && i < schedule->causes->completions.count; i++) {
+        const struct ends_item *item = schedule->causes->completions.items[i];
+        if (strcmp(item->occurrence.job, upstream) != 0)
+            continue;
+        other.cause = item->end.occurrence.hash;
+        count_due(schedule, known_find(&job->attempts, &other), &budget);
+    }
+    for (size_t i = 0; !upstream && i < job->attempts.count; i++)
+        if (job->attempts.items[i].key.trigger == key->trigger &&
+            !jobs_is_task(job, &job->attempts.items[i].key.target))
+            count_due(schedule, &job->attempts.items[i], &budget);
+    return budget;
+}
+
+// Reports a rate-limited run as a problem of the job, until an hour passes without another.
+static void note_drop(const struct schedule *schedule, struct job *job, uint16_t trigger,
+                      struct reason reason)
+{
+    reason_append(&reason, reason_make(REASON_SEE_RUNS, job->name).packed);
+    (void)jobs_set_warning(&job->triggers[trigger], reason.packed);
+    job->triggers[trigger].drops.reported_ms = schedule->self->now_ms;
+}
+
+void dependency_trigger_forget_drops(const struct schedule *schedule, struct trigger_state *slot)
+{
+    if (schedule->self->now_ms - slot->drops.reported_ms >= HOUR_MS)
+        (void)jobs_set_warning(slot, "");
+}
+
+// Starts the run unless it is rate-limited. `upstream` is the job that triggered it, or NULL for a fan-in.
+static void fire(struct schedule *schedule, struct job *job, const struct known_key *key,
+                 const char *upstream)
+{
+    if (known_find(&job->attempts, key))
+        return;
+    struct budget budget = budget_of(schedule, job, key, upstream);
+    if (budget.started < ENDS_PER_HOUR) {
+        (void)schedule_fire(schedule, job, key->trigger, &key->cause);
+        return;
+    }
+    const struct reason reason = reason_make(REASON_UPSTREAM_TOO_FREQUENT, upstream, ENDS_PER_HOUR);
+    note_drop(schedule, job, key->trigger, reason);
+    if (budget.is_reported)
+        return;
+    schedule_close(schedule, job, key, LEDGER_SKIPPED, reason.packed);
+    outbox_notice(&schedule->self->outbox, EFFECT_WARNING, "job %s: %s", job->name,
+                  reason_text(reason.packed).text);
+}
+
+static int64_t window_start_ms(const struct schedule *schedule, const struct job *job)
+{
+    const struct definition *definition = jobs_definition(schedule->jobs, job);
+    int64_t window_ms = misfire_catch_up_ms(definition, ENDS_WINDOW_MS);
+    if (!window_ms)
+        window_ms = 60 * 1000;
+    return MAX_OF(schedule->self->wall_ms - window_ms, stamp_wall_ms(job->spec.since));
+}
+
+static int64_t last_end_ms(const struct ends_view *view, const struct ends_found *found)
+{
+    int64_t last_ms = 0;
+    for (size_t i = 0; i < found->count; i++)
+        last_ms = MAX_OF(last_ms, view->ends[found->chosen[i]].ended_ms);
+    return last_ms;
+}
+
+// Checks one upstream result against all triggers. The definition is fetched each time, because starting a
+// run may evict it from the cache.
+static void match_result(struct schedule *schedule, struct job *job, const struct ends_view *view,
+                         size_t newest)
+{
+    for (uint16_t i = 0; i < job->trigger_count; i++) {
+        const struct definition *definition = jobs_definition(schedule->jobs, job);
+        const struct upstream_trigger candidate = {job->name, &definition->triggers[i], i};
+        struct ends_found found;
+        if (candidate.trigger->kind != DEFINITION_AFTER ||
+            view->ends[newest].ended_ms <= window_start_ms(schedule, job) ||
+            !ends_find(&candidate, view, newest, &found) ||
+            barred_check(schedule, job, i, last_end_ms(view, &found)))
+            continue;
+        const struct known_key key = cause_key(schedule->causes, job, i, &found.cause);
+        fire(schedule, job, &key, candidate.trigger->all ? NULL : view->items[newest]->occurrence.job);
+    }
+}
+
+void dependency_trigger_scan(struct schedule *schedule, struct job *job)
+{
+    struct ends_view view;
+    uint64_t serial = schedule->causes->completions.serial;
+    if (!schedule->self->is_ready || !job->spec.has_dependencies || job->events.upstream_serial == serial ||
+        !schedule_can_claim(schedule, job))
+        return;
+    ends_view_init(&view, schedule->causes, job);
+    for (size_t i = 0; i < view.count; i++)
+        if (view.items[i]->serial > job->events.upstream_serial)
+            match_result(schedule, job, &view, i);
+    ends_view_deinit(&view);
+    job->events.upstream_serial = serial;
+}
+
+void dependency_trigger_tick(struct schedule *schedule)
+{
+    if (!ends_has_pending(schedule->causes))
+        return;
+    schedule->causes->completions.processed = schedule->causes->completions.serial;
+    ends_refresh(schedule->causes);
+    for (size_t i = 0; i < schedule->causes->completions.downstream_count; i++)
+        dependency_trigger_scan(schedule, schedule->causes->completions.downstreams[i].job);
+}

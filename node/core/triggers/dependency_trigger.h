@@ -1,0 +1,20 @@
+// dependency_trigger.h - triggers jobs that depend on other jobs: chains and fan-in.
+//
+// sources/job_completions.h tracks upstream results, and sources/upstream_match.h decides which of them make a job due. Here the
+// job's owner starts the run, provided that the results are recent enough and the hourly rate limit is not
+// exceeded.
+#ifndef NODE_CORE_TRIGGERS_DEPENDENCY_TRIGGER_H
+#define NODE_CORE_TRIGGERS_DEPENDENCY_TRIGGER_H
+
+struct job;
+struct trigger_state;
+struct schedule;
+
+// Starts runs for upstream results that this owned job has not processed yet.
+void dependency_trigger_scan(struct schedule *schedule, struct job *job);
+// Processes all new results; called after every event
+void dependency_trigger_tick(struct schedule *schedule);
+void dependency_trigger_forget_drops(const struct schedule *schedule,
+                                     struct trigger_state *slot); // clears an expired rate-limit problem
+
+#endif

@@ -1,0 +1,243 @@
+#include "node/core/triggers/event_trigger.h"
+
+#include "crdt/directory.h"
+#include "crdt/directory_node.h"
+#include "crdt/event_set.h"
+#include "crdt/hlc_stamp.h"
+#include "node/calendar/duration.h"
+#include "node/core/triggers/sources/run_cause.h"
+#include "node/core/triggers/sources/trigger_sources.h"
+#include "node/core/triggers/sources/custom_events.h"
+#include "node/core/triggers/sources/event_throttle.h"
+#include "node/core/effect.h"
+#include "node/core/job/jobs.h"
+#include "node/core/job/event_log.h"
+#include "node/ledger/attempts.h"
+#include "node/core/scheduler/blackout_skip.h"
+#include "node/core/scheduler/schedule.h"
+#include "node/core/scheduler/suspension.h"
+#include "node/core/state/outbox.h"
+#include "node/core/state/self.h"
+#include "proto/record/authority.h"
+#include "proto/record/definition.h"
+#include "proto/base/ids.h"
+#include "proto/record/ledger.h"
+#include "proto/base/name.h"
+#include "proto/reason/reason.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+// --- matching events to a trigger ---
+
+static bool is_from(const struct schedule *schedule, const struct definition_trigger *trigger,
+                    const struct event_set_item *item)
+{
+    if (!item->is_of_node)
+        return trigger->from != DEFINITION_FROM_NODES;
+    const struct directory_node *node = directory_find(&schedule->self->directory, &item->signer);
+    return trigger->from != DEFINITION_FROM_OPERATORS && node &&
+           labels_cover(&node->labels, &trigger->where) &&
+           (!trigger->node[0] || strcmp(trigger->node, node->name) == 0);
+}
+
+static bool matches_event(const struct schedule *schedule, const struct job *job, uint16_t index,
+                          const struct event_set_item *item)
+{
+    const struct definition_trigger *trigger = &jobs_definition(schedule->jobs, job)->triggers[index];
+    return !item->is_denied && item->stamp > job->spec.since && item->expires_ms > schedule->self->wall_ms &&
+           name_glob(trigger->name, item->name) && is_from(schedule, trigger, item);
+}
+
+// Builds the throttling rules from the trigger's settings, its last start and its number of recent starts.
+static struct event_fate_rules rules_of(const struct schedule *schedule, const struct job *job,
+                                        uint16_t index)
+{
+    const struct definition_trigger *trigger = &jobs_definition(schedule->jobs, job)->triggers[index];
+    struct event_fate_rules rules = {
+        .quiet_ms = trigger->quiet_ms, .throttle_ms = trigger->throttle_ms, .last_ms = INT64_MIN};
+    size_t max = event_fate_per_hour(trigger->throttle_ms);
+    for (size_t i = 0; i < job->attempts.count; i++) {
+        const struct known_due *due = &job->attempts.items[i];
+        if (!cause_is_of(job, due, index))
+            continue;
+        const struct event_set_item *item = event_set_find(&schedule->self->events, &due->key.cause);
+        rules.last_ms =
+            MAX_OF(rules.last_ms, item ? stamp_wall_ms(item->stamp) : due->attempts[0].claimed_ms);
+    }
+    rules.budget = max - MIN_OF(cause_count_recent(schedule->causes, job, index), max);
+    return rules;
+}
+
+struct matches {                          // the events that match one trigger in one scan
+    const struct event_set_item **events; // owned
+    struct event_fate_item *items;        // owned
+    size_t count;
+    int64_t next_ms; // wall time at which a waiting event may start, or INT64_MAX if none waits
+};
+
+static void matches_deinit(struct matches *found)
+{
+    free(found->events);
+    free(found->items);
+}
+
+// Collects the matching events and decides for each whether it starts, waits or is dropped.
+static void collect_matches(struct schedule *schedule, struct job *job, uint16_t trigger, struct matches *ret)
+{
+    const struct event_set *set = &schedule->self->events;
+    ret->events = base_alloc(set->count + 1, sizeof *ret->events);
+    ret->items = base_alloc(set->count + 1, sizeof *ret->items);
+    ret->count = 0;
+    for (size_t i = 0; i < set->count; i++) {
+        const struct event_set_item *item = set->items[i];
+        if (!matches_event(schedule, job, trigger, item) ||
+            barred_check(schedule, job, trigger, stamp_wall_ms(item->stamp)))
+            continue;
+        ret->events[ret->count] = item;
+        ret->items[ret->count++] = (struct event_fate_item){
+            .at_ms = stamp_wall_ms(item->stamp),
+            .is_started = cause_is_known(schedule->causes, job, trigger, &item->id.hash)};
+    }
+    const struct event_fate_rules rules = rules_of(schedule, job, trigger);
+    ret->next_ms = event_fate_decide(ret->items, ret->count, &rules, schedule->self->wall_ms);
+}
+
+static void write_stretch(struct schedule *schedule, struct job *job, uint16_t trigger)
+{
+    struct trigger_state *slot = &job->triggers[trigger];
+    uint64_t throttle_ms = jobs_definition(schedule->jobs, job)->triggers[trigger].throttle_ms;
+    int64_t length_ms = slot->drops.last_ms - slot->drops.first_ms;
+    const struct reason reason = throttle_ms ? reason_make(REASON_EVENT_THROTTLED, throttle_ms)
+                                             : reason_make(REASON_EVENT_RATE_LIMIT, EVENT_FATE_PER_HOUR);
+    const struct known_key key = schedule_key(schedule, job, slot, slot->drops.first_ms);
+    const struct ledger_verdict shape = {
+        .count = MIN_OF(slot->drops.count, (uint64_t)length_ms + 1), // at most one per millisecond
+        .status = throttle_ms ? LEDGER_SKIPPED : LEDGER_MISSED,
+        .reason = reason.packed};
+    schedule_verdict(schedule, job, &key, slot->drops.last_ms, &shape);
+    cursor_merge(&slot->cursor, slot->drops.last_ms);
+    slot->drops.reported_ms = schedule->self->now_ms;
+}
+
+static bool is_unwritten(const struct trigger_state *slot)
+{
+    return slot->drops.last_ms > slot->cursor.decided_ms;
+}
+
+static bool is_expiring(const struct schedule *schedule, const struct event_set_item *event)
+{
+    return event->expires_ms <= schedule->self->wall_ms + (int64_t)EMISSIONS_LAST_MS;
+}
+
+// Returns true if the event will never start a run: it was throttled, or is expiring while rate-limited.
+static bool is_dropped(const struct schedule *schedule, const struct matches *found, size_t index)
+{
+    enum event_fate fate = found->items[index].decision;
+    return fate == EVENT_FATE_THROTTLED ||
+           (fate == EVENT_FATE_CAPPED && is_expiring(schedule, found->events[index]));
+}
+
+static void begin_stretch(struct schedule *schedule, struct job *job, uint16_t trigger, int64_t at_ms)
+{
+    struct trigger_state *slot = &job->triggers[trigger];
+    if (is_unwritten(slot))
+        write_stretch(schedule, job, trigger);
+    slot->drops.first_ms = at_ms;
+    slot->drops.count = 0;
+    slot->drops.reported_ms = 0; // forces an immediate write
+}
+
+// Records dropped events as a range, written at once and rewritten as it grows. The trigger's cursor marks
+// how far they are recorded, so the next owner continues from there.
+static void record_dropped(struct schedule *schedule, struct job *job, uint16_t trigger,
+                           const struct matches *found)
+{
+    struct trigger_state *slot = &job->triggers[trigger];
+    uint64_t throttle_ms = jobs_definition(schedule->jobs, job)->triggers[trigger].throttle_ms;
+    int64_t gap_ms = (int64_t)MAX_OF(throttle_ms, (uint64_t)EMISSIONS_REPORT_MS);
+    slot->drops.last_ms = MAX_OF(slot->drops.last_ms, slot->cursor.decided_ms);
+    for (size_t i = 0; i < found->count; i++) {
+        int64_t at_ms = found->items[i].at_ms;
+        if (at_ms <= slot->drops.last_ms || !is_dropped(schedule, found, i))
+            continue;
+        if (!slot->drops.count || at_ms - slot->drops.last_ms > gap_ms ||
+            at_ms - slot->drops.first_ms > (int64_t)EMISSIONS_STRETCH_MS)
+            begin_stretch(schedule, job, trigger, at_ms);
+        slot->drops.count++;
+        slot->drops.last_ms = at_ms;
+    }
+    if (is_unwritten(slot) &&
+        (!slot->drops.reported_ms || schedule->self->now_ms - slot->drops.reported_ms >= EMISSIONS_REPORT_MS))
+        write_stretch(schedule, job, trigger);
+}
+
+// Sets or clears the job's problem for events that wait for the hourly limit, and logs each change once.
+static void report_capped(struct schedule *schedule, struct job *job, uint16_t trigger,
+                          const struct matches *found)
+{
+    const struct definition_trigger *settings = &jobs_definition(schedule->jobs, job)->triggers[trigger];
+    struct reason reason = {0};
+    bool is_capped = false;
+    for (size_t i = 0; i < found->count; i++)
+        is_capped |= found->items[i].decision == EVENT_FATE_CAPPED;
+    if (is_capped)
+        reason =
+            reason_make(REASON_EVENTS_QUEUED, event_fate_per_hour(settings->throttle_ms), settings->name);
+    if (!jobs_set_warning(&job->triggers[trigger], reason.packed))
+        return;
+    story_write(schedule->self, job, NULL, is_capped ? reason.packed : REASON_CONST(LOG_EVENTS_RESUMED));
+    if (is_capped)
+        outbox_notice(&schedule->self->outbox, EFFECT_WARNING, "job %s: %s", job->name,
+                      reason_text(reason.packed).text);
+}
+
+static void clear_drops(struct trigger_state *slot)
+{
+    slot->drops.last_ms = 0;
+    slot->drops.count = 0;
+    (void)jobs_set_warning(slot, "");
+}
+
+// Closes events that expire while the job cannot run. Until then they wait.
+static void close_blocked(struct schedule *schedule, struct job *job, uint16_t trigger)
+{
+    struct matches found;
+    if (!schedule->self->events.count || !stall_may_settle(schedule, job) ||
+        schedule_can_claim(schedule, job))
+        return;
+    collect_matches(schedule, job, trigger, &found);
+    for (size_t i = 0; i < found.count; i++) {
+        const struct known_key key = cause_key(schedule->causes, job, trigger, &found.events[i]->id.hash);
+        enum event_fate fate = found.items[i].decision;
+        if ((fate == EVENT_FATE_STARTS || fate == EVENT_FATE_WAITS) && is_expiring(schedule, found.events[i]))
+            schedule_close(schedule, job, &key, job->suspension->status, job->suspension->reason);
+    }
+    matches_deinit(&found);
+}
+
+void event_trigger_scan(struct schedule *schedule, struct job *job, uint16_t trigger)
+{
+    struct matches found;
+    struct trigger_state *slot = &job->triggers[trigger];
+    schedule->causes->custom_events.checked_ms = schedule->self->now_ms;
+    close_blocked(schedule, job, trigger);
+    if (job->tenure.role != TENURE_OWNER) {
+        if (!node_id_equal(&job->tenure.promised.node, &schedule->self->id))
+            clear_drops(slot); // the next owner will report the drops
+        return;
+    }
+    if (!schedule->self->events.count && !slot->warning && !is_unwritten(slot))
+        return;
+    collect_matches(schedule, job, trigger, &found);
+    if (found.next_ms != INT64_MAX)
+        causes_check_at(schedule->causes,
+                        schedule->self->now_ms + (uint64_t)(found.next_ms - schedule->self->wall_ms) + 1);
+    record_dropped(schedule, job, trigger, &found);
+    report_capped(schedule, job, trigger, &found);
+    for (size_t i = 0; i < found.count; i++)
+        if (found.items[i].decision == EVENT_FATE_STARTS)
+            (void)schedule_fire(schedule, job, trigger, &found.events[i]->id.hash);
+    matches_deinit(&found);
+}

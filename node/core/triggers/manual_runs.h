@@ -1,0 +1,26 @@
+// manual_runs.h - executes operators' requests: manual runs, backfills and cancellations.
+//
+// A request is a signed record replicated to every node (crdt/table.h). The job's owner executes it once, as
+// an occurrence whose cause is the request's record id. A per-node job is started on the nodes that were in
+// the fleet at the time of the request. A request that expires without being executed also gets an outcome,
+// written by the owner or, if no node is eligible, by the job's first replica (scheduler/suspension.h).
+#ifndef NODE_CORE_TRIGGERS_MANUAL_RUNS_H
+#define NODE_CORE_TRIGGERS_MANUAL_RUNS_H
+
+#include "proto/reason/reason.h"
+
+struct schedule;
+struct self;
+struct table_order;
+
+// Executes the request if it applies to this node and has not expired.
+void orders_execute(struct schedule *schedule, const struct table_order *order);
+// Executes the job's run requests that were waiting for an owner.
+void orders_resume(struct schedule *schedule, const char *job);
+// Records an outcome for requests that expired without being executed. Called once per second.
+void orders_tick(struct schedule *schedule);
+
+// Returns the event-log entry for a manual run: who requested it, the names of its variables, its arguments.
+struct reason orders_describe(const struct self *self, const struct table_order *row);
+
+#endif

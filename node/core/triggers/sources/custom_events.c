@@ -1,0 +1,94 @@
+#include "node/core/triggers/sources/custom_events.h"
+
+#include "crdt/authority_log.h"
+#include "crdt/event_set.h"
+#include "node/core/triggers/sources/trigger_sources.h"
+#include "node/core/effect.h"
+#include "node/core/membership/fleet.h"
+#include "node/core/clock/clock_trust.h"
+#include "node/core/state/outbox.h"
+#include "node/core/state/self.h"
+#include "proto/reason/reason.h"
+
+#include <stdio.h>
+
+static struct event_set_trust trust_of(const struct causes *causes)
+{
+    return (struct event_set_trust){&causes->self->authority, &causes->self->directory};
+}
+
+static void drop_from_disk(struct causes *causes)
+{
+    struct record_id dropped;
+    while (event_set_pop_dropped(&causes->self->events, &dropped)) {
+        const struct effect_write write = {
+            .kind = EFFECT_WRITE_RECORD_DROP, .class = EFFECT_WRITE_MUST, .record = dropped.hash};
+        outbox_write(&causes->self->outbox, &write);
+    }
+}
+
+static void warn_full(struct causes *causes)
+{
+    struct emissions *emissions = &causes->custom_events;
+    if (emissions->warned_ms && causes->self->now_ms - emissions->warned_ms < EMISSIONS_REPORT_MS)
+        return;
+    emissions->warned_ms = causes->self->now_ms;
+    outbox_notice(&causes->self->outbox, EFFECT_WARNING,
+                  "too many unexpired events (%zu); rejecting new events from the busiest sender",
+                  causes->self->events.count);
+}
+
+int emissions_add(struct causes *causes, struct bytes envelope, enum intake_origin origin,
+                  struct intake_result *note)
+{
+    struct event_set *set = &causes->self->events;
+    const struct event_set_trust trust = trust_of(causes);
+    int outcome = origin == INTAKE_DISK ? event_set_restore(set, &trust, envelope)
+                  : origin == INTAKE_CLIENT
+                      ? event_set_submit(set, &trust, envelope, causes->self->wall_ms, &note->id)
+                      : event_set_add(set, &trust, envelope, &note->id);
+    drop_from_disk(causes);
+    note->text = event_set_outcome_text(outcome);
+    switch (outcome) {
+    case 0:
+        if (causes->self->is_ready) // evaluate triggers now, unless that was done a moment ago
+            causes_check_at(
+                causes, MAX_OF(causes->self->now_ms, causes->custom_events.checked_ms + EMISSIONS_CHECK_MS));
+        return 0;
+    case EVENT_SET_KNOWN:
+        return INTAKE_KNOWN;
+    case EVENT_SET_SIGNER_UNKNOWN:
+    case EVENT_SET_LOG_BEHIND:
+        return INTAKE_SIGNER_UNKNOWN;
+    case EVENT_SET_FULL:
+        warn_full(causes);
+        return INTAKE_REFUSED;
+    default:
+        return INTAKE_REFUSED;
+    }
+}
+
+void emissions_recheck(struct causes *causes)
+{
+    const struct event_set_trust trust = trust_of(causes);
+    event_set_recheck(&causes->self->events, &trust);
+    drop_from_disk(causes);
+}
+
+void emissions_tick(struct causes *causes)
+{
+    event_set_prune(&causes->self->events, clock_aging_ms(causes->self));
+    drop_from_disk(causes);
+}
+
+struct reason emissions_explain(const struct causes *causes, const struct hash *cause)
+{
+    const struct event_set_item *item = event_set_find(&causes->self->events, cause);
+    const struct authority_log_operator *operator_ =
+        item && !item->is_of_node ? authority_log_find_operator(&causes->self->authority, &item->signer)
+                                  : NULL;
+    if (!item)
+        return reason_make(REASON_BY_EXPIRED_EVENT);
+    return reason_make(REASON_BY_EVENT, item->name,
+                       operator_ ? operator_->name : fleet_node_name(causes->fleet, &item->signer));
+}

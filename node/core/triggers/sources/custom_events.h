@@ -1,0 +1,43 @@
+// custom_events.h - custom events emitted by operators and nodes, for jobs with an event trigger.
+//
+// An event is a signed record (kind 50) that every node stores until it expires (crdt/event_set.h). Events
+// spread by gossip and are repaired by anti-entropy, like the job table. A job's owner scans the events that
+// match the trigger's pattern and `from`. Which of them start a run is a pure function of the event set
+// (event_throttle.h), so a new owner reaches the same decision.
+//
+// Throttled events are recorded as one range, `skipped: throttled`. Events that wait for the hourly limit
+// raise a warning on the job, and are recorded as `missed` if they expire. An event that expires while no
+// node can run the job gets the outcome that a due time would get (scheduler/suspension.h).
+//
+// An event storm costs bounded memory and CPU: the set is bounded, excess events are rejected before
+// signature verification, and triggers are evaluated at most once per EMISSIONS_CHECK_MS.
+#ifndef NODE_CORE_TRIGGERS_SOURCES_CUSTOM_EVENTS_H
+#define NODE_CORE_TRIGGERS_SOURCES_CUSTOM_EVENTS_H
+
+#include "node/core/triggers/sources/run_cause.h"
+#include "node/core/state/ingest_outcome.h"
+#include "proto/base/bytes.h"
+#include "proto/reason/reason.h"
+
+struct causes;
+
+enum {
+    EMISSIONS_CHECK_MS = 50,
+    EMISSIONS_REPORT_MS = 60000,        // interval for rewriting the skip record of a growing range
+    EMISSIONS_LAST_MS = 2000,           // an event this close to its expiry no longer starts a run
+    EMISSIONS_STRETCH_MS = 3600 * 1000, // maximum duration of one range of skipped events
+};
+
+struct emissions {
+    uint64_t checked_ms; // monotonic time of the last trigger evaluation
+    uint64_t warned_ms;  // monotonic time of the last "too many events" warning, or 0 if none
+};
+
+// Adds an event record on behalf of intake_record(). Returns 0 or an intake_outcome explained in `note`.
+int emissions_add(struct causes *causes, struct bytes envelope, enum intake_origin origin,
+                  struct intake_result *note);
+void emissions_recheck(struct causes *causes); // call after the authority log or directory changes
+void emissions_tick(struct causes *causes);    // drops expired events; call once per second
+struct reason emissions_explain(const struct causes *causes, const struct hash *cause); // see cause_explain
+
+#endif

@@ -1,0 +1,130 @@
+#include "node/core/triggers/sources/run_cause.h"
+
+#include "crdt/event_set.h"
+#include "node/core/triggers/sources/boot.h"
+#include "node/core/triggers/sources/trigger_sources.h"
+#include "node/core/triggers/sources/member_events.h"
+#include "node/core/triggers/sources/custom_events.h"
+#include "node/core/triggers/sources/job_completions.h"
+#include "node/core/alerts/alert_policy.h"
+#include "node/core/job/blackout.h"
+#include "node/core/job/jobs.h"
+#include "node/core/state/self.h"
+#include "proto/reason/reason.h"
+
+#include <stdio.h>
+#include <string.h>
+
+enum definition_trigger_kind cause_trigger_kind(const struct causes *causes, const struct job *job,
+                                                uint16_t trigger)
+{
+    const struct definition *definition = jobs_definition(causes->jobs, job);
+    return definition && trigger < definition->trigger_count ? definition->triggers[trigger].kind
+                                                             : DEFINITION_CRON;
+}
+
+int64_t cause_due_ms(const struct causes *causes, const struct job *job, const struct known_key *key)
+{
+    if (cause_trigger_kind(causes, job, key->trigger) != DEFINITION_BOOT)
+        return causes->self->wall_ms;
+    uint64_t delay_ms = jobs_definition(causes->jobs, job)->triggers[key->trigger].delay_ms;
+    return boot_due_ms(causes->self->wall_ms, causes->self->boottime_ns, delay_ms);
+}
+
+enum frame_cause cause_kind(const struct causes *causes, const struct job *job, uint16_t trigger)
+{
+    switch (cause_trigger_kind(causes, job, trigger)) {
+    case DEFINITION_BOOT:
+        return FRAME_BOOT;
+    case DEFINITION_MEMBER:
+        return FRAME_MEMBER;
+    case DEFINITION_AFTER:
+        return FRAME_UPSTREAM;
+    case DEFINITION_FILE:
+        return FRAME_FILE;
+    default:
+        return FRAME_EVENT;
+    }
+}
+
+struct known_key cause_key(const struct causes *causes, const struct job *job, uint16_t trigger,
+                           const struct hash *cause)
+{
+    return (struct known_key){.schedule_version = job->spec.schedule_version,
+                              .trigger = trigger,
+                              .target = jobs_target(causes->jobs, job),
+                              .cause = *cause};
+}
+
+bool cause_is_known(const struct causes *causes, const struct job *job, uint16_t trigger,
+                    const struct hash *cause)
+{
+    const struct known_key key = cause_key(causes, job, trigger, cause);
+    return known_find(&job->attempts, &key) != NULL;
+}
+
+size_t cause_count_recent(const struct causes *causes, const struct job *job, uint16_t trigger)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < job->attempts.count; i++) {
+        const struct known_due *due = &job->attempts.items[i];
+        count += cause_is_of(job, due, trigger) &&
+                 due->attempts[0].claimed_ms > causes->self->wall_ms - CAUSE_HOUR_MS;
+    }
+    return count;
+}
+
+bool cause_describe(const struct causes *causes, const struct job *job, const struct known_key *key,
+                    struct frame_start *start)
+{
+    const struct comings_change *change;
+    switch (cause_trigger_kind(causes, job, key->trigger)) {
+    case DEFINITION_EVENT:
+        return event_set_find(&causes->self->events, &key->cause) != NULL;
+    case DEFINITION_MEMBER:
+        change = comings_find(causes, &key->cause);
+        if (change)
+            start->member = change->member;
+        return change != NULL;
+    default:
+        return true;
+    }
+}
+
+const char *cause_blackout_reason(const struct causes *causes, const struct job *job,
+                                  const struct known_key *key)
+{
+    if (!known_is_event(key))
+        return NULL;
+    enum definition_trigger_kind kind = cause_trigger_kind(causes, job, key->trigger);
+    bool uses_current_time = kind == DEFINITION_BOOT || kind == DEFINITION_FILE ||
+                             kind == DEFINITION_MEMBER || kind == DEFINITION_NEWS;
+    return uses_current_time ? blackout_reason(job, key->trigger, causes->self->wall_ms) : NULL;
+}
+
+struct reason cause_explain(const struct causes *causes, const struct job *job, const struct known_key *key)
+{
+    switch (cause_trigger_kind(causes, job, key->trigger)) {
+    case DEFINITION_BOOT:
+        return reason_make(REASON_BY_BOOT);
+    case DEFINITION_EVENT:
+        return emissions_explain(causes, &key->cause);
+    case DEFINITION_MEMBER:
+        return comings_explain(causes, &key->cause);
+    case DEFINITION_FILE:
+        return reason_make(REASON_BY_FILE);
+    case DEFINITION_AFTER:
+        return ends_explain(causes, job, key);
+    case DEFINITION_NEWS:
+        return reason_make(news_reason(&key->cause));
+    default:
+        return reason_make(REASON_BY_UNKNOWN);
+    }
+}
+
+bool cause_is_of(const struct job *job, const struct known_due *due, uint16_t trigger)
+{
+    return known_is_event(&due->key) && due->key.trigger == trigger &&
+           due->key.schedule_version == job->spec.schedule_version && due->attempt_count > 0 &&
+           !jobs_is_task(job, &due->key.target);
+}

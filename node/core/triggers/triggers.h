@@ -1,0 +1,50 @@
+// triggers.h - non-calendar triggers: starts jobs on boots, file changes, member changes, custom events,
+// upstream results and alerts.
+//
+// A calendar trigger has due times that any node can compute. An occurrence of any other trigger has due time
+// 0 and is identified by its `cause`, a hash (of a signed record, or a boot) that all nodes compute alike.
+// The job's owner, or every node for a per-node job, calls schedule_fire to claim and start it like a manual
+// run. From then on it is an ordinary occurrence: its claim is replicated, a new owner recovers it
+// (scheduler/attempt_recovery.h), it is retried, and the ledger records its outcome.
+//
+//     trigger event --> scan by the owner --> schedule_fire --> claimed, started, settled
+//                            ^    occurrences already in the ledger are ignored
+//                            |
+//     after a takeover; once per second; as soon as an event arrives
+//
+// The scan relies only on state that any owner can find again: custom events are in a replicated set, every
+// node remembers member changes for ten minutes, and the boot id belongs to the machine. If an owner dies
+// between an event and its run, the next owner's scan picks the event up. The ledger shows which events have
+// run, and ledger/attempts.h keeps that in memory for a day.
+//
+// To add a trigger kind: define its cause in a module of node/core/cause, in a way that the runner can
+// recompute. Add a scan function, called from scan_trigger (triggers.c), that calls schedule_fire for each
+// new occurrence. Make cause_describe fill in the additional fields of START, and cause_explain the text for
+// users.
+#ifndef NODE_CORE_TRIGGERS_TRIGGERS_H
+#define NODE_CORE_TRIGGERS_TRIGGERS_H
+
+struct frame;
+struct job;
+struct schedule;
+
+void triggers_ready(struct schedule *schedule); // called once the database is loaded and the runner is ready
+void triggers_tick(struct schedule *schedule);  // called after every event
+void triggers_finish_boot(struct schedule *schedule); // called once per second
+void triggers_reset_job(struct job *job);             // for a new incarnation: clears job.events
+// Starts runs for the job's trigger events that have none yet. Called once per second, for a batch of jobs
+// per step.
+void triggers_scan(struct schedule *schedule, struct job *job);
+// Recovers an owned job's open due times, run requests and trigger events. Called after a takeover and
+// whenever an executor may have died.
+void triggers_recover(struct schedule *schedule, struct job *job);
+
+// Sends the runner the definition of a job with file triggers that can run here, so that it starts watching.
+void triggers_watch_files(struct schedule *schedule, struct job *job);
+// Handles a file change reported by the runner. The runner repeats the report until a START names its token,
+// so no state is kept here.
+void triggers_on_file(struct schedule *schedule, const struct frame *frame);
+// Handles the runner's report that watching a trigger's files has failed or recovered.
+void triggers_on_watch(struct schedule *schedule, const struct frame *frame);
+
+#endif

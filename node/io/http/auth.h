@@ -1,0 +1,38 @@
+// auth.h - HTTP authentication (bearer token, RFC 6750) and protection against DNS rebinding and CSRF.
+//
+// Any web page can make a browser send requests. Host must therefore be an IP address, localhost or a
+// configured name, which defeats DNS rebinding. Origin, if present, must match Host. The token is sent in a
+// header, never in a cookie or URL, so a browser never attaches it automatically.
+#ifndef NODE_IO_HTTP_AUTH_H
+#define NODE_IO_HTTP_AUTH_H
+
+#include "node/io/http/http.h"
+
+#define GATE_TOKEN_FILE "http.token" // in DIR/net
+
+enum {
+    GATE_TOKEN_ROOM = 2 * 24 + 1, // hex digits plus NUL
+    GATE_NAME_COUNT_MAX = 4,
+    GATE_PORT_DEFAULT = 5280,
+};
+
+struct gate {
+    char token[GATE_TOKEN_ROOM];
+    const char *names[GATE_NAME_COUNT_MAX]; // borrowed
+    size_t name_count;
+};
+
+void gate_make_token(char ret_token[GATE_TOKEN_ROOM]);
+// Reads the token file. Returns 0, -EBADMSG if the file holds no valid token, or another -errno.
+int gate_load_token(int net_directory, char ret_token[GATE_TOKEN_ROOM]) WARN_UNUSED;
+// Like gate_load_token, but generates and saves a new token if the file is missing or invalid.
+int gate_ensure_token(int net_directory, char ret_token[GATE_TOKEN_ROOM]) WARN_UNUSED;
+
+// Parses a listen address like address_parse. A bare port ("5280" or ":5280") means loopback.
+bool gate_parse_address(const char *text, struct address *ret) WARN_UNUSED;
+
+// Checks Host, Origin and the token. On failure, sends an error response and returns false.
+bool gate_admit(const struct gate *gate, struct http_client *client, const struct http_request *request,
+                bool needs_token) WARN_UNUSED;
+
+#endif

@@ -1,0 +1,75 @@
+#include "node/io/http/response_format.h"
+
+#include <stdlib.h>
+
+#include "node/io/json/reply_json.h"
+
+enum { NESTED_COUNT_MAX = 10000 }; // bounds memory: further children become top-level replies
+
+// The last top-level object, which is held back because the next replies may be nested into it.
+struct pending {
+    json_t *object; // owned
+    enum control_reply_kind kind;
+    int free_count; // how many more children it accepts
+};
+
+static void free_pending(void *state)
+{
+    struct pending *pending = state;
+    json_decref(pending->object);
+    free(pending);
+}
+
+static void flush_pending(struct format_body *body, const char *separator)
+{
+    struct pending *pending = body->state;
+    buffer_add_format(&body->text, "{\"%s\":", reply_json_name(pending->kind));
+    document_append(pending->object, &body->text);
+    buffer_add_format(&body->text, "}%s\n", separator);
+    pending->object = NULL;
+}
+
+static void add_json(struct format_body *body, const struct control_reply *reply)
+{
+    struct pending *pending = body->state;
+    if (!pending) {
+        pending = body->state = base_alloc(1, sizeof *pending);
+        buffer_add_text(&body->text, "{\"replies\":[\n");
+    } else if (pending->free_count-- > 0 &&
+               reply_json_nest(pending->object, pending->kind, reply, body->only)) {
+        return;
+    } else {
+        flush_pending(body, ",");
+    }
+    bool is_task = reply->kind == CONTROL_REPLY_RUN && reply->is.run.is_part; // sent without its parent
+    *pending = (struct pending){reply_json(reply, body->only), reply->kind, is_task ? 0 : NESTED_COUNT_MAX};
+}
+
+// Also reports the errors of the other formats, with a reply_count of 0; their state is not touched.
+static void end_json(struct format_body *body, const struct control_reply *end)
+{
+    if (body->reply_count)
+        flush_pending(body, "");
+    buffer_add_text(&body->text, body->reply_count ? "],\"end\":" : "{\"replies\":[],\"end\":");
+    document_append(reply_json(end, NULL), &body->text);
+    buffer_add_text(&body->text, "}\n");
+}
+
+static void add_event(struct format_body *body, const struct control_reply *reply)
+{
+    buffer_add_format(&body->text, "event: %s\ndata: ", reply_json_name(reply->kind));
+    document_append(reply_json(reply, body->only), &body->text);
+    buffer_add_text(&body->text, "\n\n");
+}
+
+static void add_text(struct format_body *body, const struct control_reply *reply)
+{
+    if (reply->kind == CONTROL_REPLY_LOG)
+        buffer_add(&body->text, reply->is.log.data.data, reply->is.log.data.size);
+}
+
+const struct format format_json = {
+    .type = "application/json", .add = add_json, .end = end_json, .free_state = free_pending};
+const struct format format_events = {
+    .type = "text/event-stream", .add = add_event, .end = add_event, .heartbeat = ":\n\n"};
+const struct format format_text = {.type = "text/plain; charset=utf-8", .add = add_text, .end = add_text};

@@ -1,0 +1,36 @@
+// response_format.h - response formats: convert a stream of control replies into an HTTP response body.
+//
+//     format_json    {"replies":[{"run":{...}},...],"end":{"exit_status":0,...}}; objects from node/io/json
+//     format_events  the same objects as server-sent events, not nested, followed by the event `end`
+//     format_text    raw output of a run
+//     format_openmetrics, format_prometheus: metrics and job status in the OpenMetrics and the classic
+//                    Prometheus text format (openmetrics.c)
+#ifndef NODE_IO_HTTP_RESPONSE_FORMAT_H
+#define NODE_IO_HTTP_RESPONSE_FORMAT_H
+
+#include "proto/local/control.h"
+
+#define FORMAT_OPENMETRICS "application/openmetrics-text"
+
+struct format_body {
+    struct buffer text; // output that has not been sent yet
+    const char *only;   // fields selected by the client, or NULL for all
+    size_t reply_count; // number of replies before the one being added
+    void *state;        // private state of the format; initially NULL
+};
+
+struct format {
+    const char *type; // Content-Type
+    void (*add)(struct format_body *body, const struct control_reply *reply);
+    // Receives the CONTROL_REPLY_END reply
+    void (*end)(struct format_body *body, const struct control_reply *end);
+    const char *heartbeat; // keep-alive text for idle connections, or NULL if the format has none
+    // Replaces `end` in formats that write most of their output last. Each call appends a small piece. It is
+    // called as the client reads, until it returns false.
+    bool (*more)(struct format_body *body);
+    void (*free_state)(void *state);
+};
+
+extern const struct format format_json, format_events, format_text, format_openmetrics, format_prometheus;
+
+#endif

@@ -1,0 +1,31 @@
+// router.h - a node's complete HTTP service on one loop: the API, its OpenAPI description and the web page.
+//
+//     http --> gate --> route --> gateway --> the agent's control socket
+//                   '-> assets, openapi
+//
+// The page and the description contain no fleet data and need no token. The agent runs a site on a separate
+// thread (http_thread.h). `katydid web` also runs one, and adds the endpoints that sign with an operator key.
+#ifndef NODE_IO_HTTP_ROUTER_H
+#define NODE_IO_HTTP_ROUTER_H
+
+#include "node/io/http/auth.h"
+#include "node/io/http/gateway.h"
+
+#define SITE_SIGNING_PATH "/person/"
+
+struct site {
+    struct http http;
+    struct gate gate;       // set by the caller
+    struct gateway gateway; // the caller sets its `connect` and `context`
+    // Handles authenticated requests under SITE_SIGNING_PATH, which sign with an operator key. NULL if
+    // signing is unavailable.
+    void (*serve_signing)(struct site *site, struct http_client *client, const struct http_request *request);
+    struct buffer openapi; // cached on first use, because unauthenticated clients can request it repeatedly
+    uint64_t used_ms;      // loop time of the last authenticated request
+};
+
+// Starts listening. Returns 0 or a libuv error; call site_close in both cases.
+int site_open(struct site *site, uv_loop_t *loop, const struct address *address) WARN_UNUSED;
+void site_close(struct site *site); // memory is freed once the loop has closed the handles
+
+#endif

@@ -1,0 +1,50 @@
+// output_reader.h - reads job output from the pipes that arrive with STARTED and RUNNING frames.
+//
+// Each pipe is read once per loop iteration, up to OUTPUT_READ_SIZE bytes, and the data is delivered as
+// EVENT_OUTPUT without buffering. Reads use tee(2) and consume nothing, so output that is not yet on disk
+// survives a crash of this process. The runner consumes the data when the core sends KEPT. Reading is
+// suspended from then (output_hold) until the runner replies (output_taken), so that both agree on the
+// offsets. While the disk lags (output_pause) nothing is read, so the pipes fill and jobs block. When both
+// pipes of a run are closed and fully delivered, an EVENT_OUTPUT with `end` follows.
+//
+// The pipes are in a private epoll set, which costs four system calls per run besides the reads. libuv
+// handles would cost fourteen, plus two loop iterations to close. The set is edge-triggered (EPOLLET) because
+// delivered data stays in the pipe.
+#ifndef NODE_IO_OUTPUT_READER_H
+#define NODE_IO_OUTPUT_READER_H
+
+#include <uv.h>
+
+#include "node/io/event_feed.h"
+
+enum { OUTPUT_READ_SIZE = 64 * 1024, OUTPUT_SLOT_COUNT = 256 };
+
+struct output_run;
+
+struct output {
+    struct feed *feed;
+    uv_poll_t poll; // polls the epoll set
+    int set;
+    struct output_run *runs[OUTPUT_SLOT_COUNT]; // owned; hash table keyed by the first byte of the run id
+    int copies[2];                              // scratch pipe for tee(2): read end, write end
+    // Owned; runs removed during a read, freed afterwards because epoll events may point to them
+    struct output_run *removed;
+    bool is_reading;
+    bool is_paused;
+    uint8_t *memory; // owned; read buffer
+};
+
+void output_open(struct output *output, uv_loop_t *loop, struct feed *feed);
+// Starts reading a run's stdout and stderr, and takes ownership of the descriptors. `taken` is the number of
+// bytes already consumed from each. Replaces any earlier pipes of the run.
+void output_add(struct output *output, const struct run_id *run, const int descriptors[2],
+                const uint64_t taken[2]);
+// Suspends reading while the runner consumes data; output_taken resumes it. Both ignore unknown runs.
+void output_hold(struct output *output, const struct run_id *run);
+void output_taken(struct output *output, const struct run_id *run, const uint64_t taken[2]);
+// Closes a run's pipes without emitting an event. Ignores unknown runs.
+void output_remove(struct output *output, const struct run_id *run);
+void output_pause(struct output *output, bool paused);
+void output_close(struct output *output);
+
+#endif

@@ -1,0 +1,44 @@
+#include "node/io/store/decoded_record.h"
+
+#include <stdlib.h>
+
+static int decode(struct packet *packet)
+{
+    return row_list_decode(&packet->envelope, &packet->arena, &packet->items);
+}
+
+struct packet *packet_new(struct buffer *envelope, const struct hash *record)
+{
+    struct packet *packet = base_alloc(1, sizeof *packet);
+    atomic_init(&packet->ref_count, 1);
+    packet->memory = *envelope;
+    *envelope = (struct buffer){0};
+    packet->record = *record;
+    if (envelope_parse(buffer_view(&packet->memory), &packet->envelope) || decode(packet)) {
+        packet_release(packet);
+        return NULL;
+    }
+    return packet;
+}
+
+struct packet *packet_hold(struct packet *packet)
+{
+    atomic_fetch_add(&packet->ref_count, 1);
+    return packet;
+}
+
+void packet_release(struct packet *packet)
+{
+    if (!packet || atomic_fetch_sub(&packet->ref_count, 1) > 1)
+        return;
+    arena_deinit(&packet->arena);
+    buffer_deinit(&packet->memory);
+    free(packet);
+}
+
+void packet_row(const struct packet *packet, size_t index, struct event_row *ret_row)
+{
+    *ret_row = (struct event_row){
+        .envelope = packet->envelope.whole, .record = packet->record, .signer = packet->envelope.signer};
+    row_list_get(&packet->items, index, ret_row);
+}

@@ -1,0 +1,30 @@
+// decoded_record.h - a decoded signed ledger record, shared by the rows of all its items.
+//
+// The store thread creates it and the event loop releases it, so the reference count is atomic.
+#ifndef NODE_IO_STORE_DECODED_RECORD_H
+#define NODE_IO_STORE_DECODED_RECORD_H
+
+#include <stdatomic.h>
+
+#include "node/ledger/row.h"
+#include "proto/record/envelope.h"
+
+struct packet {
+    atomic_uint ref_count;
+    struct arena arena;
+    struct buffer memory; // the encoded envelope
+    struct envelope envelope;
+    struct hash record;
+    struct row_list items;
+};
+
+// Decodes a record and returns it with one reference, or NULL if it is not a valid ledger record. Always
+// takes ownership of `envelope`.
+struct packet *packet_new(struct buffer *envelope, const struct hash *record) WARN_UNUSED;
+struct packet *packet_hold(struct packet *packet);
+void packet_release(struct packet *packet); // accepts NULL
+
+// Fills in the row for item `index`. The row is valid as long as the packet.
+void packet_row(const struct packet *packet, size_t index, struct event_row *ret_row);
+
+#endif

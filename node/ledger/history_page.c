@@ -1,0 +1,104 @@
+#include "node/ledger/history_page.h"
+
+#include "node/core/event.h"
+#include "node/ledger/row.h"
+#include "proto/base/sorted.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+struct history_page *history_page_new(int64_t since_ms, int64_t until_ms, uint32_t limit)
+{
+    struct history_page *page = base_alloc(1, sizeof *page);
+    assert(limit > 0);
+    page->since_ms = since_ms;
+    page->until_ms = until_ms;
+    page->limit = limit;
+    return page;
+}
+
+void history_page_free(struct history_page *page)
+{
+    if (!page)
+        return;
+    for (size_t i = 0; i < HISTORY_PAGE_BUCKETS; i++)
+        history_deinit(&page->buckets[i].gather);
+    free(page->ends);
+    free(page);
+}
+
+// FNV-1a. Collisions are harmless: a node could only use one to hide rows that it could also withhold.
+static uint64_t mix(uint64_t hash, const void *data, size_t size)
+{
+    for (const uint8_t *at = data; size--; at++)
+        hash = (hash ^ *at) * UINT64_C(0x100000001b3);
+    return hash;
+}
+
+static uint64_t hash_job(const struct ledger_occurrence *of)
+{
+    return mix(UINT64_C(0xcbf29ce484222325), of->job, strlen(of->job));
+}
+
+static uint64_t hash_series(const struct ledger_occurrence *of)
+{
+    const uint64_t numbers[] = {of->life, of->schedule_version, of->trigger};
+    uint64_t hash = mix(hash_job(of), numbers, sizeof numbers);
+    return mix(mix(hash, &of->target, sizeof of->target), &of->cause, sizeof of->cause);
+}
+
+static int newest_first(const void *element, const void *key)
+{
+    const struct history_page_end *left = element, *right = key;
+    if (left->at_ms != right->at_ms)
+        return left->at_ms > right->at_ms ? -1 : 1;
+    return (left->series > right->series) - (left->series < right->series);
+}
+
+static void add_end(struct history_page *page, struct history_page_end end)
+{
+    size_t at;
+    if (sorted_find(SORTED(page->ends, page->end_count, newest_first), &end, &at) || at == page->limit)
+        return;
+    page->end_count -= page->end_count == page->limit;
+    *SORTED_INSERT(page->ends, page->end_count, page->end_capacity, at) = end;
+}
+
+int64_t history_page_floor_ms(const struct history_page *page)
+{
+    return page->end_count == page->limit ? page->ends[page->limit - 1].at_ms : page->since_ms - 1;
+}
+
+bool history_page_is_crowded(const struct history_page *page)
+{
+    return page->end_count == page->limit && page->ends[0].at_ms == history_page_floor_ms(page);
+}
+
+// An occurrence without a due time is dated by its first record. That record is kept however old it is;
+// otherwise the later records would look like a newer run and appear on two pages.
+void history_page_row(struct history_page *page, const struct event_row *row, const struct node_id *source)
+{
+    const struct ledger_occurrence *of = row_occurrence(row);
+    int64_t last_ms = of->due_ms ? row_last_due_ms(row) : row_written_ms(row);
+    bool is_inside =
+        of->due_ms <= page->until_ms && last_ms >= MAX_OF(page->since_ms, history_page_floor_ms(page));
+    if (is_inside)
+        add_end(page, (struct history_page_end){MIN_OF(last_ms, page->until_ms), hash_series(of)});
+    if (is_inside || !of->due_ms)
+        history_row(&page->buckets[hash_job(of) % HISTORY_PAGE_BUCKETS].gather, row, source);
+}
+
+static const struct history_due *top_of(const struct history_page_bucket *bucket)
+{
+    return bucket->taken_count < bucket->gather.count ? &bucket->gather.items[bucket->taken_count] : NULL;
+}
+
+const struct history_due *history_page_next(struct history_page *page)
+{
+    struct history_page_bucket *newest = NULL;
+    for (struct history_page_bucket *bucket = page->buckets; bucket < page->buckets + HISTORY_PAGE_BUCKETS;
+         bucket++)
+        if (top_of(bucket) && (!newest || history_time_ms(top_of(bucket)) > history_time_ms(top_of(newest))))
+            newest = bucket;
+    return newest ? &newest->gather.items[newest->taken_count++] : NULL;
+}

@@ -1,0 +1,48 @@
+// history_page.h - pagination of run history: finds the newest part of a time window that is known to be
+// complete.
+//
+// Each node returns its newest `limit` records in the window, without saying whether there are more. A
+// truncated reply has `limit` records that end no earlier than those omitted. So everything after the
+// `limit`-th newest end time is complete and forms the page; the next page starts at that boundary. A page
+// never splits a millisecond: if all end times are equal, the nodes are queried again with a higher limit.
+//
+// Jobs are independent, so rows are hashed by job into buckets that can be processed in separate steps.
+#ifndef NODE_LEDGER_HISTORY_PAGE_H
+#define NODE_LEDGER_HISTORY_PAGE_H
+
+#include "node/ledger/history.h"
+
+enum { HISTORY_PAGE_BUCKETS = 64 };
+
+struct history_page_end { // the last due time of a record
+    int64_t at_ms;
+    uint64_t series; // hash for deduplication: an end arrives from several nodes, as both claim and result
+};
+
+struct history_page_bucket {
+    struct history gather;
+    size_t taken_count;
+};
+
+struct history_page {
+    int64_t since_ms, until_ms; // the window, inclusive at both ends
+    uint32_t limit;
+    struct history_page_end *ends; // owned; the newest `limit` end times, newest first
+    size_t end_count, end_capacity;
+    struct history_page_bucket buckets[HISTORY_PAGE_BUCKETS];
+    size_t sorted_count; // number of buckets sorted so far; maintained by the caller
+};
+
+struct history_page *history_page_new(int64_t since_ms, int64_t until_ms, uint32_t limit);
+void history_page_free(struct history_page *page); // accepts NULL
+
+// Adds a claim, result or skip record, like history_row().
+void history_page_row(struct history_page *page, const struct event_row *row, const struct node_id *source);
+// Returns the time after which the page is complete. A value below since_ms means that the entire window is.
+int64_t history_page_floor_ms(const struct history_page *page);
+bool history_page_is_crowded(const struct history_page *page); // true if `limit` is too low for any page
+// Returns the next row from the sorted buckets, newest first, or NULL at the end. Its task rows follow it in
+// memory.
+const struct history_due *history_page_next(struct history_page *page);
+
+#endif

@@ -1,0 +1,329 @@
+#include "node/ledger/history.h"
+
+#include "node/calendar/due.h"
+#include "proto/base/ids.h"
+#include "proto/record/ledger.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+static int compare_series(const struct history_due *a, const struct history_due *b)
+{
+    int order = strcmp(a->job, b->job);
+    if (!order)
+        order = (a->life > b->life) - (a->life < b->life);
+    return order ? order : known_key_compare_series(&a->key, &b->key);
+}
+
+static const char *reason_of(const struct history_due *due)
+{
+    return due->reason ? due->reason : "";
+}
+
+// --- splitting ---
+
+// Enumerates the due times of a range, from its trigger if known, otherwise with even spacing.
+struct series {
+    const struct due *trigger; // NULL means evenly spaced
+    int64_t first_ms, step_ms;
+};
+
+static int64_t steps_to(const struct series *series, int64_t at_ms)
+{
+    return at_ms < series->first_ms ? 0 : (at_ms - series->first_ms) / series->step_ms + 1;
+}
+
+// Returns the number of due times in (after_ms, until_ms], and outputs the first and last of them.
+static uint64_t find_between(const struct series *series, int64_t after_ms, int64_t until_ms,
+                             int64_t *ret_first_ms, int64_t *ret_last_ms)
+{
+    if (after_ms >= until_ms)
+        return 0;
+    if (series->trigger) {
+        if (!due_next(series->trigger, after_ms, ret_first_ms))
+            return 0;
+        return due_count_between(series->trigger, after_ms, until_ms, UINT32_MAX, ret_last_ms);
+    }
+    int64_t before = steps_to(series, after_ms), until = steps_to(series, until_ms);
+    *ret_first_ms = series->first_ms + before * series->step_ms;
+    *ret_last_ms = series->first_ms + (until - 1) * series->step_ms;
+    return (uint64_t)(until - before);
+}
+
+static bool find_series(const struct history_due *stretch, const struct due *trigger,
+                        struct series *ret_series)
+{
+    int64_t length_ms = stretch->last_due_ms - stretch->key.due_ms, steps = (int64_t)stretch->count - 1;
+    if (length_ms < 0 || steps > length_ms || (!trigger && length_ms % steps != 0))
+        return false;
+    *ret_series =
+        (struct series){.trigger = trigger, .first_ms = stretch->key.due_ms, .step_ms = length_ms / steps};
+    assert(ret_series->step_ms > 0);
+    return true;
+}
+
+static bool overlap(const struct history_due *a, const struct history_due *b)
+{
+    return a->key.due_ms <= b->last_due_ms && b->key.due_ms <= a->last_due_ms && compare_series(a, b) == 0;
+}
+
+// Returns true if row `a` takes precedence over the overlapping row `b`. A single due time beats a range;
+// then the higher status wins, then the earlier start, then the later end.
+static bool takes_precedence(const struct history_due *a, const struct history_due *b)
+{
+    if ((a->count == 1) != (b->count == 1))
+        return a->count == 1;
+    if (a->verdict != b->verdict)
+        return a->verdict > b->verdict;
+    if (a->key.due_ms != b->key.due_ms)
+        return a->key.due_ms < b->key.due_ms;
+    if (a->last_due_ms != b->last_due_ms)
+        return a->last_due_ms > b->last_due_ms;
+    return a->count > b->count;
+}
+
+static void raise_verdict(struct history_due *single, const struct history_due *stretch)
+{
+    if (stretch->verdict <= single->verdict)
+        return;
+    single->verdict = stretch->verdict;
+    single->skipped_by = stretch->skipped_by;
+    single->verdict_holders = stretch->verdict_holders;
+    single->at_ms = stretch->at_ms;
+    free(single->reason);
+    single->reason = base_copy_text(reason_of(stretch));
+}
+
+struct span {
+    int64_t first_ms, last_ms;
+};
+
+static int by_start(const void *a, const void *b)
+{
+    const struct span *left = a, *right = b;
+    return (left->first_ms > right->first_ms) - (left->first_ms < right->first_ms);
+}
+
+// Returns the spans within the range that rows of higher precedence cover, sorted by start. Single due times
+// among those rows inherit the range's skip status.
+static struct span *find_covered(struct history *history, size_t original_count,
+                                 const struct history_due *stretch, size_t *ret_count)
+{
+    struct span *covered = NULL;
+    size_t count = 0, capacity = 0;
+    for (size_t i = 0; i < original_count; i++) {
+        struct history_due *other = &history->items[i];
+        if (other == stretch || !overlap(other, stretch) || !takes_precedence(other, stretch))
+            continue;
+        *APPEND(covered, count, capacity) = (struct span){other->key.due_ms, other->last_due_ms};
+        if (other->count == 1)
+            raise_verdict(other, stretch);
+    }
+    if (count)
+        qsort(covered, count, sizeof *covered, by_start);
+    *ret_count = count;
+    return covered;
+}
+
+static void add_piece(struct history *history, const struct history_due *stretch, const struct span *span,
+                      uint64_t count)
+{
+    assert(count > 0 && span->first_ms <= span->last_ms);
+    struct history_due *piece = APPEND(history->items, history->count, history->capacity);
+    *piece = *stretch;
+    piece->reason = base_copy_text(reason_of(stretch));
+    piece->key.due_ms = span->first_ms;
+    piece->last_due_ms = span->last_ms;
+    piece->count = count;
+}
+
+// Adds a row for each part of the range that lies between the covered spans.
+static void add_pieces(struct history *history, const struct history_due *stretch,
+                       const struct series *series, const struct span *covered, size_t covered_count)
+{
+    int64_t after_ms = stretch->key.due_ms - 1;
+    for (size_t i = 0; i <= covered_count; i++) {
+        struct span piece;
+        int64_t until_ms = i < covered_count ? covered[i].first_ms - 1 : stretch->last_due_ms;
+        uint64_t count = find_between(series, after_ms, until_ms, &piece.first_ms, &piece.last_ms);
+        if (count)
+            add_piece(history, stretch, &piece, count);
+        if (i < covered_count)
+            after_ms = MAX_OF(after_ms, covered[i].last_ms);
+    }
+}
+
+static void remove_marked(struct history *history)
+{
+    size_t kept = 0;
+    for (size_t i = 0; i < history->count; i++) {
+        if (history->items[i].count)
+            history->items[kept++] = history->items[i];
+        else
+            free(history->items[i].reason);
+    }
+    history->count = kept;
+}
+
+// Returns true if a longer skip record contains this one, which happens when a growing range is rewritten.
+static bool is_contained(const struct history *history, const struct history_due *due)
+{
+    for (size_t i = 0; !due->run_count && i < history->count; i++) {
+        const struct history_due *other = &history->items[i];
+        if (!other->run_count && other->count > due->count && other->verdict >= due->verdict &&
+            other->key.due_ms <= due->key.due_ms && other->last_due_ms >= due->last_due_ms &&
+            overlap(other, due) && hash_equal(&other->key.cause, &due->key.cause))
+            return true;
+    }
+    return false;
+}
+
+// Removes rows that longer ones contain. Containment is transitive, so marking rows during the scan is safe.
+static void remove_contained(struct history *history)
+{
+    for (size_t i = 0; i < history->count; i++)
+        if (is_contained(history, &history->items[i]))
+            history->items[i].count = 0;
+    remove_marked(history);
+}
+
+void history_split(struct history *history, history_find_trigger *find_trigger, const void *context)
+{
+    remove_contained(history);
+    size_t original_count = history->count;
+    AUTO_FREE bool *is_split = base_alloc(original_count + 1, sizeof *is_split);
+    for (size_t i = 0; i < original_count; i++) {
+        const struct history_due stretch = history->items[i];
+        struct series series;
+        size_t covered_count = 0;
+        if (stretch.count == 1 || !find_series(&stretch, find_trigger(context, &stretch), &series))
+            continue;
+        AUTO_FREE struct span *covered =
+            find_covered(history, original_count, &history->items[i], &covered_count);
+        is_split[i] = covered_count > 0;
+        if (is_split[i])
+            add_pieces(history, &stretch, &series, covered, covered_count);
+    }
+    for (size_t i = 0; i < original_count; i++)
+        if (is_split[i])
+            history->items[i].count = 0;
+    remove_marked(history);
+}
+
+static void drop_runs(struct history_due *due)
+{
+    for (size_t i = 0; i < due->run_count; i++)
+        free(due->runs[i].reason);
+    free(due->runs);
+    due->runs = NULL;
+    due->run_count = due->run_capacity = 0;
+}
+
+// Trims a row to the window and returns the number of due times left in it.
+static uint64_t clip(struct history_due *due, const struct due *trigger, int64_t after_ms, int64_t until_ms)
+{
+    struct series series;
+    if (!due->key.due_ms || (due->key.due_ms > after_ms && due->last_due_ms <= until_ms))
+        return due->count;
+    if (due->count == 1 || !find_series(due, trigger, &series))
+        return due->last_due_ms > after_ms && due->last_due_ms <= until_ms ? due->count : 0;
+    return find_between(&series, MAX_OF(after_ms, due->key.due_ms - 1), MIN_OF(until_ms, due->last_due_ms),
+                        &due->key.due_ms, &due->last_due_ms);
+}
+
+void history_clip(struct history *history, history_find_trigger *find_trigger, const void *context,
+                  int64_t after_ms, int64_t until_ms)
+{
+    for (size_t i = 0; i < history->count; i++) {
+        struct history_due *due = &history->items[i];
+        due->count = clip(due, due->count > 1 ? find_trigger(context, due) : NULL, after_ms, until_ms);
+        if (!due->count)
+            drop_runs(due);
+    }
+    remove_marked(history);
+}
+
+void history_keep(struct history *history, history_filter *is_kept, const void *context)
+{
+    for (struct history_due *due = history->items; due && due < history->items + history->count; due++) {
+        if (is_kept(context, due))
+            continue;
+        due->count = 0;
+        drop_runs(due);
+    }
+    remove_marked(history);
+}
+
+// --- merging ---
+
+static int by_series(const void *a, const void *b)
+{
+    const struct history_due *left = a, *right = b;
+    int order = compare_series(left, right);
+    return order ? order : known_key_compare(&left->key, &right->key);
+}
+
+static bool never_ran(const struct history_due *due)
+{
+    bool ran = due->verdict == LEDGER_OPEN || due->count == 0 || !hash_is_zero(&due->key.cause) ||
+               due->is_task || due->task_count;
+    for (size_t i = 0; i < due->run_count; i++)
+        ran |= due->runs[i].status != LEDGER_OPEN || due->runs[i].is_live;
+    return !ran;
+}
+
+static int64_t step_ms(const struct history_due *stretch)
+{
+    return stretch->count > 1 ? (stretch->last_due_ms - stretch->key.due_ms) / ((int64_t)stretch->count - 1)
+                              : 0;
+}
+
+static bool is_next(const struct due *trigger, int64_t after_ms, int64_t due_ms)
+{
+    int64_t next_ms;
+    return due_next(trigger, after_ms, &next_ms) && next_ms == due_ms;
+}
+
+// Returns true if no due time lies between the end of `a` and the start of `b`.
+static bool are_adjacent(const struct history_due *a, const struct history_due *b, const struct due *trigger)
+{
+    int64_t last_ms = a->count > 1 ? a->last_due_ms : a->key.due_ms;
+    if (trigger) // also check last_ms: a slow clock can produce due times from before the schedule
+        return is_next(trigger, last_ms - 1, last_ms) && is_next(trigger, last_ms, b->key.due_ms);
+    int64_t step = step_ms(a) ? step_ms(a) : step_ms(b);
+    return step > 0 && b->key.due_ms - last_ms == step;
+}
+
+static void extend_range(struct history_due *stretch, struct history_due *due)
+{
+    assert(due->key.due_ms > stretch->key.due_ms); // the rows are sorted and adjacent
+    stretch->last_due_ms = due->count > 1 ? due->last_due_ms : due->key.due_ms;
+    stretch->count += due->count;
+    stretch->at_ms = MAX_OF(stretch->at_ms, due->at_ms);
+    stretch->verdict_holders &= due->verdict_holders;
+    drop_runs(stretch);
+    drop_runs(due);
+    free(due->reason);
+}
+
+void history_merge(struct history *history, history_find_trigger *find_trigger, const void *context)
+{
+    size_t kept = 0;
+    if (!history->count)
+        return;
+    history_sort(history); // marks fan-out runs and tasks, which must not be merged
+    qsort(history->items, history->count, sizeof *history->items, by_series);
+    for (size_t i = 1; i < history->count; i++) {
+        struct history_due *stretch = &history->items[kept], *due = &history->items[i];
+        bool can_merge = never_ran(stretch) && never_ran(due) && compare_series(stretch, due) == 0 &&
+                         stretch->verdict == due->verdict &&
+                         strcmp(reason_of(stretch), reason_of(due)) == 0 &&
+                         are_adjacent(stretch, due, find_trigger(context, due));
+        if (can_merge)
+            extend_range(stretch, due);
+        else
+            history->items[++kept] = *due;
+    }
+    assert(kept < history->count);
+    history->count = kept + 1;
+}

@@ -1,0 +1,34 @@
+#include "node/os/capacity.h"
+
+#include <sched.h>
+#include <unistd.h>
+
+#include "proto/base/limits.h"
+
+static uint64_t count_cores(void)
+{
+    cpu_set_t set;
+    long count =
+        sched_getaffinity(0, sizeof set, &set) == 0 ? CPU_COUNT(&set) : sysconf(_SC_NPROCESSORS_ONLN);
+    return count > 0 ? (uint64_t)count : 1;
+}
+
+// Returns the size of physical memory, rounded down to a whole MiB for display.
+static uint64_t memory_bytes(void)
+{
+    long pages = sysconf(_SC_PHYS_PAGES), size = sysconf(_SC_PAGESIZE);
+    uint64_t bytes = pages > 0 && size > 0 ? (uint64_t)pages * (uint64_t)size : 0;
+    return MAX_OF(bytes >> 20, UINT64_C(1)) << 20;
+}
+
+void capacity_fill(struct resources_item *items, size_t *count)
+{
+    uint64_t cores = count_cores();
+    const struct resources_item found[] = {
+        {RESOURCES_SLOTS, MIN_OF(CAPACITY_SLOTS_PER_CORE * cores, (uint64_t)LIMIT_RUNNING_COUNT_MAX)},
+        {RESOURCES_CPU, MIN_OF(1000 * cores, (uint64_t)RESOURCES_AMOUNT_MAX)},
+        {RESOURCES_MEMORY, MIN_OF(memory_bytes(), RESOURCES_MEMORY_BYTES_MAX)}};
+    for (size_t i = 0; i < COUNT_OF(found); i++)
+        if (!resources_amount(&(struct resources){items, *count}, found[i].name))
+            items[(*count)++] = found[i];
+}

@@ -1,0 +1,13 @@
+// capacity.h - detects the default resource capacity of this machine.
+#ifndef NODE_OS_CAPACITY_H
+#define NODE_OS_CAPACITY_H
+
+#include "proto/record/resources.h"
+
+enum { CAPACITY_SLOTS_PER_CORE = 4 };
+
+// Appends slots, cpu and memory to `items` unless they are already listed. The amounts come from the CPU
+// affinity mask and the physical memory. `items` must have space for three more entries.
+void capacity_fill(struct resources_item *items, size_t *count);
+
+#endif

@@ -1,0 +1,70 @@
+#include "node/os/memory.h"
+
+#include <link.h>
+#include <malloc.h>
+#include <stdbool.h>
+#include <stdint.h>
+#include <sys/mman.h>
+#include <unistd.h>
+
+enum {
+    MAPPED_SIZE = 64 * 1024, // blocks of this size or larger use mmap
+    KEPT_SIZE = 64 * 1024,   // free space retained at the top of the heap
+    CODE_FIRST_BEATS = 20,   // seconds until the first release, when startup is over
+    CODE_AGAIN_BEATS = 60,
+    STACK_KEPT_SIZE = 4 * 1024, // stack retained for the madvise call itself
+    STACK_LEFT_SIZE = 64 * 1024,
+};
+
+void memory_prepare(void)
+{
+#ifdef __GLIBC__ // other C libraries release memory by default
+    mallopt(M_ARENA_MAX, 1);
+    mallopt(M_MMAP_THRESHOLD, MAPPED_SIZE);
+    mallopt(M_TRIM_THRESHOLD, KEPT_SIZE);
+#endif
+}
+
+void memory_trim(void)
+{
+#ifdef __GLIBC__
+    malloc_trim(KEPT_SIZE);
+#endif
+}
+
+// Releases the read-only pages of the executable, the first object listed. Skips anonymous memory (an
+// executable unpacked into RAM, as on routers), which could not be reloaded. MADV_WIPEONFORK detects it,
+// because that call fails on file mappings.
+static int release_code(struct dl_phdr_info *program, size_t size, void *context)
+{
+    (void)size, (void)context;
+    const uintptr_t page = (uintptr_t)sysconf(_SC_PAGESIZE);
+    // Go backwards, because the first segment contains this table
+    for (size_t i = program->dlpi_phnum; i-- > 0;) {
+        const ElfW(Phdr) *segment = &program->dlpi_phdr[i];
+        uintptr_t at = program->dlpi_addr + segment->p_vaddr, start = (at + page - 1) & ~(page - 1),
+                  end = (at + segment->p_filesz) & ~(page - 1);
+        if (segment->p_type != PT_LOAD || segment->p_flags & PF_W || start >= end)
+            continue;
+        bool is_of_file = madvise((void *)start, end - start, MADV_WIPEONFORK) != 0;
+        (void)madvise((void *)start, end - start, is_of_file ? MADV_DONTNEED : MADV_KEEPONFORK);
+    }
+    return 1;
+}
+
+// Releases stack pages left by deeper calls. The kernel reserves much more than this range below the stack.
+static void release_stack(void)
+{
+    const uintptr_t page = (uintptr_t)sysconf(_SC_PAGESIZE);
+    uintptr_t end = ((uintptr_t)__builtin_frame_address(0) - STACK_KEPT_SIZE) & ~(page - 1);
+    (void)madvise((void *)(end - STACK_LEFT_SIZE), STACK_LEFT_SIZE, MADV_DONTNEED);
+}
+
+void memory_beat(void)
+{
+    static unsigned beat_count;
+    if (++beat_count % CODE_AGAIN_BEATS != CODE_FIRST_BEATS)
+        return;
+    release_stack();
+    (void)dl_iterate_phdr(release_code, NULL);
+}

@@ -1,0 +1,126 @@
+#include "node/os/process_log.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <poll.h>
+#include <stddef.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+#include <sys/un.h>
+#include <unistd.h>
+
+static const char *prefix_of(enum effect_level level, bool for_journal)
+{
+    switch (level) {
+    case EFFECT_ERROR:
+        return for_journal ? "<3>" : "error: ";
+    case EFFECT_WARNING:
+        return for_journal ? "<4>" : "warning: ";
+    case EFFECT_INFO:
+        return for_journal ? "<6>" : "";
+    }
+    return "";
+}
+
+// Returns the length of the UTF-8 sequence at `text`, or 0 if it is invalid or a control character (C0, C1,
+// DEL).
+static size_t printable_size(const char *text, size_t size)
+{
+    const uint8_t *bytes = (const uint8_t *)text;
+    size_t length = name_character_size(bytes_of(text, size));
+    bool is_control = bytes[0] < 0x20 || bytes[0] == 0x7f || (length && bytes[0] == 0xc2 && bytes[1] < 0xa0);
+    return is_control ? 0 : length;
+}
+
+size_t notice_format(enum effect_level level, bool for_journal, const char *text, char out[NOTICE_SIZE_MAX])
+{
+    const size_t limit = NOTICE_SIZE_MAX - 8; // leaves space for one more character, the newline and NUL
+    size_t length = strlen(text);
+    size_t used = (size_t)snprintf(out, NOTICE_SIZE_MAX, "%s", prefix_of(level, for_journal));
+    while (length && used < limit) {
+        size_t size = printable_size(text, length);
+        if (size) {
+            memcpy(out + used, text, size);
+            used += size;
+        } else {
+            size = 1;
+            used += (size_t)snprintf(out + used, NOTICE_SIZE_MAX - used, "\\x%02x", (unsigned char)text[0]);
+        }
+        text += size;
+        length -= size;
+    }
+    out[used++] = '\n';
+    return used;
+}
+
+// Returns true if standard error goes to the systemd journal, whose "device:inode" is in $JOURNAL_STREAM.
+static bool is_journal(void)
+{
+    unsigned long long device, inode;
+    struct stat status;
+    const char *stream = getenv("JOURNAL_STREAM");
+    return stream && sscanf(stream, "%llu:%llu", &device, &inode) == 2 &&
+           fstat(STDERR_FILENO, &status) == 0 && status.st_dev == device && status.st_ino == inode;
+}
+
+// Reopens standard error, because O_NONBLOCK applies to the open file description, which the parent shell
+// shares.
+void notice_prepare(void)
+{
+    struct stat status;
+    if (fstat(STDERR_FILENO, &status) != 0 || !(S_ISFIFO(status.st_mode) || S_ISCHR(status.st_mode)))
+        return;
+    int fd = open("/proc/self/fd/2", O_WRONLY | O_NONBLOCK | O_NOCTTY | O_CLOEXEC);
+    if (fd < 0)
+        return; // probably another user's pipe; write_line polls before writing anyway
+    dup2(fd, STDERR_FILENO);
+    close(fd);
+}
+
+static bool write_line(const char *line, size_t size)
+{
+    struct pollfd ready = {.fd = STDERR_FILENO, .events = POLLOUT};
+    if (poll(&ready, 1, 0) == 0)
+        return false;
+    ssize_t written = send(STDERR_FILENO, line, size, MSG_DONTWAIT | MSG_NOSIGNAL);
+    if (written < 0 && errno == ENOTSOCK)
+        written = write(STDERR_FILENO, line, size);
+    return written >= 0 || errno != EAGAIN; // other errors are ignored: there is nowhere to report them
+}
+
+void notice_log(enum effect_level level, const char *format, ...)
+{
+    static _Atomic unsigned dropped; // atomic because several threads log
+    char text[NOTICE_SIZE_MAX], line[NOTICE_SIZE_MAX];
+    FORMAT_TEXT(text, format);
+    if (!write_line(line, notice_format(level, is_journal(), text, line))) {
+        dropped++;
+    } else if (dropped) {
+        snprintf(text, sizeof text, "%u earlier log lines were dropped because the log was not being read",
+                 dropped);
+        if (write_line(line, notice_format(EFFECT_WARNING, is_journal(), text, line)))
+            dropped = 0;
+    }
+}
+
+void notice_service(const char *state)
+{
+    struct sockaddr_un address = {.sun_family = AF_UNIX};
+    const char *name = getenv("NOTIFY_SOCKET");
+    size_t size = name ? strlen(name) : 0;
+    if (size < 2 || size >= sizeof address.sun_path || (name[0] != '/' && name[0] != '@'))
+        return;
+    memcpy(address.sun_path, name, size);
+    if (name[0] == '@')
+        address.sun_path[0] = '\0';
+    int fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+    if (fd < 0)
+        return;
+    socklen_t length = (socklen_t)(offsetof(struct sockaddr_un, sun_path) + size);
+    (void)!sendto(fd, state, strlen(state), MSG_NOSIGNAL | MSG_DONTWAIT, (const struct sockaddr *)&address,
+                  length);
+    close(fd);
+}

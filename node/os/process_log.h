@@ -1,0 +1,28 @@
+// process_log.h - the process log: one line per message on standard error.
+//
+// Under systemd (when $JOURNAL_STREAM matches stderr) each line starts with its syslog level as <N>.
+// Elsewhere, errors and warnings start with "error:" or "warning:". Unprintable characters are escaped, so
+// untrusted text cannot inject lines or terminal escape sequences.
+//
+// Logging never blocks. A line that a full pipe or a stopped terminal cannot accept is dropped, and the
+// number of dropped lines is logged after the next successful write.
+#ifndef NODE_OS_PROCESS_LOG_H
+#define NODE_OS_PROCESS_LOG_H
+
+#include "node/core/effect.h"
+
+enum { NOTICE_SIZE_MAX = 2048 }; // longer lines are truncated
+
+// Makes standard error non-blocking without affecting other users of the same pipe or terminal. Call once at
+// startup; child processes inherit the setting.
+void notice_prepare(void);
+
+void notice_log(enum effect_level level, const char *format, ...) PRINTF_LIKE(2, 3);
+// Sends "READY=1" or "STOPPING=1" to the service manager, like sd_notify(3). Does nothing unless
+// $NOTIFY_SOCKET holds a socket path or abstract name.
+void notice_service(const char *state);
+
+// Formats one log line, including the newline. Returns its length.
+size_t notice_format(enum effect_level level, bool for_journal, const char *text, char out[NOTICE_SIZE_MAX]);
+
+#endif

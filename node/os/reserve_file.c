@@ -1,0 +1,55 @@
+#include "node/os/reserve_file.h"
+
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <sys/statvfs.h>
+#include <unistd.h>
+
+bool ballast_exists(int directory)
+{
+    struct stat status;
+    return fstatat(directory, BALLAST_FILE, &status, AT_SYMLINK_NOFOLLOW) == 0 &&
+           status.st_size == BALLAST_SIZE;
+}
+
+static bool has_space(int directory)
+{
+    struct statvfs disk;
+    return fstatvfs(directory, &disk) == 0 &&
+           (uint64_t)disk.f_bavail * disk.f_frsize > (uint64_t)BALLAST_FREE_MIN;
+}
+
+// Fills the file with pseudo-random bytes, so that a compressing file system cannot shrink it.
+static bool fill(int file)
+{
+    uint32_t block[4096];
+    uint32_t state = 1;
+    for (size_t written = 0; written < BALLAST_SIZE; written += sizeof block) {
+        for (size_t i = 0; i < COUNT_OF(block); i++)
+            block[i] = state = state * 1664525u + 1013904223u;
+        if (write(file, block, sizeof block) != (ssize_t)sizeof block)
+            return false;
+    }
+    return fsync(file) == 0;
+}
+
+bool ballast_make(int directory)
+{
+    if (ballast_exists(directory))
+        return true;
+    if (!has_space(directory))
+        return false;
+    int file = openat(directory, BALLAST_FILE, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW, 0600);
+    if (file < 0)
+        return false;
+    bool is_filled = fill(file);
+    close(file);
+    if (!is_filled)
+        ballast_remove(directory);
+    return is_filled;
+}
+
+void ballast_remove(int directory)
+{
+    unlinkat(directory, BALLAST_FILE, 0);
+}

@@ -1,0 +1,27 @@
+#include "node/os/sleep_gap.h"
+
+uint64_t gap_until_ms(const uv_timer_t *beat)
+{
+    return uv_timer_get_due_in(beat);
+}
+
+void gap_sleep(struct gap *gap, uint64_t wake_ns)
+{
+    gap->wake_ns = wake_ns;
+    gap->is_set = true;
+}
+
+// Also measures the time between two events of one loop iteration, because the process can be stopped there
+// too.
+uint64_t gap_wake(struct gap *gap, uint64_t boottime_ns)
+{
+    uint64_t late_ns = gap->is_set && boottime_ns > gap->wake_ns ? boottime_ns - gap->wake_ns : 0;
+    gap->wake_ns = boottime_ns;
+    gap->is_set = true;
+    return late_ns / 1000000;
+}
+
+void gap_work(struct gap *gap, uint64_t computed_ns)
+{
+    gap->wake_ns += computed_ns;
+}

@@ -1,0 +1,299 @@
+// check_event.c - runner rule 4 for triggers without a calendar: verifies that the trigger event occurred
+// and is recent.
+//
+// Such a start has no due time. Its cause is the hash of the event, which the runner recomputes from its own
+// data. `happened_ms` is passed to the command as its due time, and determines when the journal entry
+// expires.
+#include <string.h>
+
+#include "crdt/scope.h"
+#include "crdt/hlc_stamp.h"
+#include "node/calendar/due.h"
+#include "node/calendar/trigger_error.h"
+#include "node/core/triggers/sources/boot.h"
+#include "node/core/triggers/sources/event_throttle.h"
+#include "node/core/triggers/sources/member_change.h"
+#include "node/core/alerts/alert_policy.h"
+#include "node/runner/authorize/check.h"
+#include "node/runner/watch/file_watchers.h"
+#include "proto/reason/reason.h"
+
+// Verifies a boot trigger. Boot times cannot be trusted, so each boot gets its own replay-guard series.
+static int verify_boot(struct check *check, const struct definition_trigger *trigger)
+{
+    const struct check_context *context = check->context;
+    const struct hash cause = boot_cause(context->boot, &context->verified->self);
+    uint64_t up_ms = context->boottime_ns / 1000000;
+    if (!hash_equal(&cause, &check->start->cause_record))
+        return check_deny(check, REASON_OTHER_BOOT);
+    if (up_ms < trigger->delay_ms)
+        return check_deny(check, REASON_BOOT_TOO_SOON, trigger->delay_ms, (trigger->delay_ms - up_ms));
+    if (check->definition.spread != DEFINITION_SPREAD_ALL && !check->definition.node[0])
+        return check_deny(check, REASON_BOOT_NEEDS_NODE);
+    check->event_ms = boot_due_ms(check_wall_ms(check), context->boottime_ns, trigger->delay_ms);
+    check_use_own_series(check);
+    return 0;
+}
+
+// Verifies a file trigger: one of our own watchers must have seen the change. Each change gets its own
+// replay-guard series.
+static int verify_file(struct check *check)
+{
+    const struct frame_start *start = check->start;
+    const struct watches_change *change = watches_find(check->context->watchers, &start->cause_record);
+    if (!change || !hash_equal(&change->definition, &start->definition) || change->trigger != start->trigger)
+        return check_deny(check, REASON_FILE_CHANGE_UNSEEN);
+    check->event_ms = change->wall_ms;
+    check->file_change = change;
+    check_use_own_series(check);
+    return 0;
+}
+
+// Verifies an interval that counts from the end of the previous run. The owner computes the due time; the
+// runner can only check that starts are at least one period apart.
+static int verify_interval(struct check *check, const struct definition_trigger *trigger)
+{
+    const struct frame_start *start = check->start;
+    const struct definition *definition = &check->definition;
+    const struct pace_interval *last =
+        pace_find_interval(check->context->rate_limit, &check->job_hash, start->trigger);
+    int64_t first_ms =
+        MAX_OF(stamp_wall_ms(definition->since) + (int64_t)trigger->period_ms, definition->not_before_ms);
+    if (check_has_other_cause(check))
+        return check_deny(check, REASON_INTERVAL_WITH_CAUSE);
+    if (start->due_ms > check_wall_ms(check))
+        return check_deny(check, REASON_NOT_YET_DUE, (start->due_ms - check_wall_ms(check)));
+    if (start->due_ms < first_ms || (definition->not_after_ms && start->due_ms > definition->not_after_ms))
+        return check_deny(check, REASON_INTERVAL_INACTIVE);
+    // First start, or another attempt or task of the same due time
+    if (!last || last->last.due_ms == start->due_ms)
+        return 0;
+    uint64_t passed_ms = (check->context->boottime_ns - last->started_ns) / 1000000;
+    if (passed_ms < trigger->period_ms)
+        return check_deny(check, REASON_INTERVAL_TOO_SOON, passed_ms, trigger->period_ms);
+    return 0;
+}
+
+static bool matches_node(const struct definition_trigger *trigger, const struct directory_node *node)
+{
+    return labels_cover(&node->labels, &trigger->where) &&
+           (!trigger->node[0] || strcmp(trigger->node, node->name) == 0);
+}
+
+static int verify_node(struct check *check, const struct definition_trigger *trigger)
+{
+    const struct directory_node *node = evidence_node(check->context->verified, &check->event->signer);
+    if (trigger->from == DEFINITION_FROM_OPERATORS)
+        return check_deny(check, REASON_EVENT_NOT_FROM_OPERATOR);
+    if (!node)
+        return check_need(check, &check->event->id); // requesting the event also fetches its signer
+    if (node->is_revoked)
+        return check_deny(check, REASON_EVENT_SOURCE_REVOKED);
+    if (!matches_node(trigger, node))
+        return check_deny(check, REASON_EVENT_OTHER_SOURCE, node->name);
+    return 0;
+}
+
+static int verify_operator(struct check *check, const struct definition_trigger *trigger)
+{
+    const struct event_record *event = &check->event->event;
+    const struct permission_request request = {.record = &check->event->id,
+                                               .action = SCOPE_TRIGGER,
+                                               .namespace_name = event->namespace_name,
+                                               .stamp = event->stamp,
+                                               .authority_number = event->authority_number};
+    if (trigger->from == DEFINITION_FROM_NODES)
+        return check_deny(check, REASON_EVENT_NOT_FROM_NODE);
+    return check_permission(check, REASON_EVENT_NOT_PERMITTED, &check->event->signer, &request);
+}
+
+static int verify_event_time(struct check *check)
+{
+    const struct event_record *event = &check->event->event;
+    int64_t wall_ms = check->context->wall_ms, at_ms = stamp_wall_ms(event->stamp);
+    if (event->expires_ms <= at_ms || event->expires_ms - at_ms > LIMIT_EVENT_MS_MAX)
+        return check_deny(check, REASON_EVENT_LIFETIME);
+    if (event->stamp <= check->definition.since)
+        return check_deny(check, REASON_EVENT_BEFORE_SCHEDULE);
+    if (at_ms > wall_ms + LIMIT_STAMP_AHEAD_MS)
+        return check_deny(check, REASON_EVENT_IN_FUTURE);
+    if (wall_ms > event->expires_ms + LIMIT_STAMP_AHEAD_MS + check_waiting_ms(check))
+        return check_deny(check, REASON_EVENT_EXPIRED);
+    check->event_ms = at_ms;
+    check->key.due_ms = at_ms;
+    return 0;
+}
+
+// Returns the hourly start limit: 1.5 times that of the network process, because the two count over different
+// hours.
+static size_t starts_per_hour(const struct definition_trigger *trigger)
+{
+    return event_fate_per_hour(trigger->throttle_ms) * 3 / 2 + 1;
+}
+
+static int verify_event(struct check *check, const struct definition_trigger *trigger)
+{
+    char name[NAME_JOB_ROOM];
+    check->event = shown_find_event(&check->context->verified->proofs, &check->start->cause_record);
+    if (!check->event)
+        return check_need(check, &check->start->cause_record);
+    name_join_job(check->event->event.namespace_name, check->event->event.name, name);
+    if (!name_glob(trigger->name, name))
+        return check_deny(check, REASON_EVENT_OTHER_NAME, name);
+    int outcome = check->event->is_of_node ? verify_node(check, trigger) : verify_operator(check, trigger);
+    check->starts_per_hour = starts_per_hour(trigger);
+    return outcome ? outcome : verify_event_time(check);
+}
+
+// Verifies a membership trigger. The change itself cannot be proved, only that the job subscribes to it, so
+// an hourly limit bounds what a compromised network process can start.
+static int verify_member(struct check *check, const struct definition_trigger *trigger)
+{
+    const struct frame_member *change = &check->start->member;
+    const struct directory_node *node = evidence_node(check->context->verified, &change->node);
+    const struct hash cause = member_change_cause(change);
+    if (!hash_equal(&cause, &check->start->cause_record))
+        return check_deny(check, REASON_MEMBER_EVENT_MISMATCH);
+    if (!*member_change_text(change->change) || !(trigger->changes & change->change))
+        return check_deny(check, REASON_MEMBER_EVENT_OTHER_KIND);
+    if (!node)
+        return check_deny(check, REASON_MEMBER_UNVERIFIED);
+    if (!matches_node(trigger, node))
+        return check_deny(check, REASON_MEMBER_EVENT_OTHER_NODE, node->name);
+    check->member = node;
+    check->starts_per_hour = starts_per_hour(trigger);
+    check->event_ms = check->context->wall_ms;
+    check->key.due_ms = check->context->wall_ms;
+    return 0;
+}
+
+// Verifies an alert trigger. Alerts cannot be proved, so they are rate-limited; the command receives only a
+// few numbers and queries the rest.
+static int verify_alert(struct check *check)
+{
+    struct news news;
+    if (!news_decode(&check->start->cause_record, &news))
+        return check_deny(check, REASON_ALERT_INVALID);
+    check->starts_per_hour = NEWS_STARTS_PER_HOUR;
+    check->event_ms = check->context->wall_ms;
+    check->key.due_ms = check->context->wall_ms;
+    return 0;
+}
+
+// Returns how old an upstream result may be: the catch-up window plus one day of queueing.
+static int64_t upstream_window_ms(const struct definition *definition)
+{
+    int64_t window_ms = definition->catch_up == DEFINITION_CATCH_UP_NONE ? 60 * 1000
+                        : definition->catch_up_within_ms ? (int64_t)definition->catch_up_within_ms
+                                                         : CHECK_HOUR_MS;
+    return window_ms + CHECK_DAY_MS;
+}
+
+static int verify_upstream_time(struct check *check, int64_t ended_ms)
+{
+    int64_t wall_ms = check->context->wall_ms;
+    if (ended_ms <= stamp_wall_ms(check->definition.since))
+        return check_deny(check, REASON_UPSTREAM_BEFORE_SCHEDULE);
+    if (ended_ms + upstream_window_ms(&check->definition) < wall_ms)
+        return check_deny(check, REASON_UPSTREAM_TOO_OLD);
+    check->event_ms = MIN_OF(ended_ms, wall_ms);
+    return 0;
+}
+
+// Verifies a dependency trigger. The upstream results must be signed by nodes of the fleet and must hash to
+// the cause that the start names.
+//
+// Only the core can exclude results of hook jobs, because the runner does not have the definitions of
+// upstream jobs.
+//
+// A compromised network process holds this node's key and can forge a result. All it gains is to start an
+// operator-signed downstream job PACE_AFTER_PER_HOUR times an hour.
+static int verify_upstream(struct check *check, const struct definition_trigger *trigger)
+{
+    const struct evidence *evidence = check->context->verified;
+    const struct upstream_trigger of = {check->occurrence.job, trigger, check->start->trigger};
+    const struct shown_cause *proof = shown_find_cause(&evidence->proofs, &check->start->cause_record);
+    struct upstream_result ends[LIMIT_UPSTREAM_COUNT_MAX] = {0};
+    struct hash cause;
+    int64_t ended_ms = 0;
+    size_t count = trigger->all ? trigger->job_count : 1;
+    for (size_t i = 0; i < count; i++) {
+        if (!proof || !proof->results[i])
+            return check_need(check, &check->start->cause_record);
+        if (!evidence_find_node(evidence, &proof->results[i]->signer))
+            return check_deny(check, REASON_UPSTREAM_SIGNER_GONE);
+        ends[i] = proof->results[i]->end;
+        ends[i].job = proof->results[i]->job;
+        ended_ms = MAX_OF(ended_ms, ends[i].ended_ms);
+    }
+    if (!upstream_cause(&of, ends, count, &cause))
+        return check_deny(check, REASON_UPSTREAM_MISMATCH);
+    if (!hash_equal(&cause, &check->start->cause_record))
+        return check_deny(check, REASON_UPSTREAM_OTHER_CAUSE);
+    check->after = (struct pace_after){check->job_hash, {{0}}, cause, check->context->now_ms};
+    if (!trigger->all)
+        check->after.upstream = job_hash_of(ends[0].job, 0);
+    if (!pace_allows_after(check->context->rate_limit, &check->after))
+        return check_deny(check, REASON_UPSTREAM_RATE_LIMIT, trigger->all ? "" : ends[0].job,
+                          PACE_AFTER_PER_HOUR);
+    check->upstream = proof;
+    check_use_own_series(check);
+    return verify_upstream_time(check, ended_ms);
+}
+
+// Checks blackouts and the job's validity period. Like the core, it uses the event time for events and
+// dependencies, and the start time for boot, file and membership triggers.
+static int verify_limits(struct check *check, const struct definition_trigger *trigger)
+{
+    const struct definition *definition = &check->definition;
+    struct trigger_error error = {0};
+    struct due *limits = NULL;
+    bool has_time = trigger->kind == DEFINITION_EVENT || trigger->kind == DEFINITION_AFTER;
+    int64_t at_ms = has_time ? check->event_ms : check->context->wall_ms;
+    if (trigger->kind == DEFINITION_EVERY)
+        at_ms = check->start->due_ms;
+    if (!definition->blackout_count && !definition->not_before_ms && !definition->not_after_ms)
+        return 0;
+    const struct zone *zone = check_zone(check);
+    if (!zone)
+        return CHECK_DENIED;
+    int outcome = due_open_limits(definition, zone, &limits, &error);
+    if (outcome)
+        return check_deny(check, REASON_BLACKOUT_NOT_COMPUTABLE, error.text);
+    const char *reason = due_limit(limits, at_ms);
+    due_free(limits);
+    return reason ? check_deny(check, REASON_EVENT_AT_EXCLUDED_TIME, reason) : 0;
+}
+
+static int verify_cause(struct check *check, const struct definition_trigger *trigger)
+{
+    const struct frame_start *start = check->start;
+    if (trigger->kind == DEFINITION_EVERY)
+        return verify_interval(check, trigger);
+    if (start->due_ms != 0)
+        return check_deny(check, REASON_EVENT_WITH_DUE_TIME);
+    if (hash_is_zero(&start->cause_record))
+        return check_deny(check, REASON_CAUSE_MISSING);
+    switch (trigger->kind) {
+    case DEFINITION_AFTER:
+        return verify_upstream(check, trigger);
+    case DEFINITION_BOOT:
+        return verify_boot(check, trigger);
+    case DEFINITION_FILE:
+        return verify_file(check);
+    case DEFINITION_EVENT:
+        return verify_event(check, trigger);
+    case DEFINITION_MEMBER:
+        return verify_member(check, trigger);
+    case DEFINITION_NEWS:
+        return verify_alert(check);
+    default:
+        return check_deny(check, REASON_TRIGGER_WITHOUT_DUE_TIMES);
+    }
+}
+
+int check_event(struct check *check, const struct definition_trigger *trigger)
+{
+    int outcome = verify_cause(check, trigger);
+    return outcome ? outcome : verify_limits(check, trigger);
+}

@@ -1,0 +1,76 @@
+// check_run_request.c - runner rule 2 for run requests: checks the signer's permission and applies the
+// request's overrides.
+//
+// The overrides go into the check's own copy of the definition, so the policy checks the same command that is
+// started.
+#include <string.h>
+
+#include "node/runner/authorize/check.h"
+#include "proto/reason/reason.h"
+
+static bool change_arguments(struct definition *definition, const struct order *order, struct arena *arena)
+{
+    // The last argument becomes $0
+    const char *const shell[] = {"/bin/sh", "-c", definition->shell, "/bin/sh"};
+    size_t kept = definition->shell ? COUNT_OF(shell) : 1;
+    const char **argv = arena_alloc(arena, kept + order->argument_count, sizeof *argv);
+    if (!argv)
+        return false;
+    memcpy(argv, definition->shell ? shell : definition->argv, kept * sizeof *argv);
+    for (size_t i = 0; i < order->argument_count; i++)
+        argv[kept + i] = order->arguments[i];
+    definition->shell = NULL;
+    definition->argv = argv;
+    definition->argument_count = kept + order->argument_count;
+    return true;
+}
+
+// Appends the request's environment variables, which override those of the same name in the definition.
+// Returns false if the arena is full.
+static bool add_variables(struct definition *definition, const struct order *order, struct arena *arena)
+{
+    size_t count = definition->environment_count;
+    struct definition_pair *pairs = arena_alloc(arena, count + order->variable_count, sizeof *pairs);
+    if (!pairs)
+        return false;
+    for (size_t i = 0; i < count; i++)
+        pairs[i] = definition->environment[i];
+    for (size_t i = 0; i < order->variable_count; i++) {
+        const char *variable = order->variables[i];
+        size_t name_size = strcspn(variable, "=");
+        const char *name = arena_text(arena, bytes_of(variable, name_size));
+        if (!name)
+            return false;
+        pairs[count++] = (struct definition_pair){name, variable + name_size + 1};
+    }
+    definition->environment = pairs;
+    definition->environment_count = count;
+    return true;
+}
+
+static int change_command(struct check *check, const struct order *order)
+{
+    struct definition *definition = &check->definition;
+    if (strcmp(order->user, definition->user) != 0)
+        return check_deny(check, REASON_REQUEST_OTHER_USER, order->user, definition->user);
+    arena_allow(&check->arena, order_override_size(order));
+    if ((order->has_arguments && !change_arguments(definition, order, &check->arena)) ||
+        (order->variable_count && !add_variables(definition, order, &check->arena)))
+        return check_deny(check, REASON_REQUEST_TOO_LARGE);
+    return 0;
+}
+
+int check_run_request(struct check *check)
+{
+    if (!check_is_manual(check) && !check_is_backfill(check))
+        return 0;
+    if (!check->request)
+        return check_need(check, &check->start->cause_record);
+    const struct order *order = &check->request->request;
+    struct permission_request request =
+        permission_order_request(order->namespace_name, order->user, order->stamp, order->authority_number);
+    request.record = &check->request->id;
+    request.labels = &check->self->labels;
+    int outcome = check_permission(check, REASON_REQUEST_NOT_PERMITTED, &check->request->signer, &request);
+    return outcome || !order_changes_command(order) ? outcome : change_command(check, order);
+}

@@ -1,0 +1,62 @@
+// rate_limit.h - rate limits for starts that no calendar bounds: intervals and dependency triggers.
+//
+// An interval that counts from the end of a run has due times that cannot be recomputed from the definition.
+// The runner only enforces that two starts are at least one period apart, measured in time since boot, which
+// cannot be set. Attempts and tasks of one due time are exempt. The state is in memory only: a restarted
+// runner has no running jobs.
+//
+// An anchored interval may start on a machine whose clock is wrong, using the offset that the network process
+// reports. That offset may be forged, so a token bucket applies: each start costs one period of time since
+// boot. The bucket holds up to PACE_SAVED_MAX starts (the most that can queue up) and initially allows two.
+//
+// Dependency-triggered starts of the last hour are counted in a ring buffer, once per occurrence regardless
+// of retries. When the ring is full the oldest entry is overwritten; the global start rate limit in check.h
+// still applies.
+#ifndef NODE_RUNNER_AUTHORIZE_RATE_LIMIT_H
+#define NODE_RUNNER_AUTHORIZE_RATE_LIMIT_H
+
+#include "node/runner/exec/replay_guard.h"
+
+enum {
+    PACE_SAVED_MAX = 256,
+    PACE_AFTER_PER_HOUR = 60,
+    PACE_AFTER_COUNT_MAX = 1024,
+};
+
+struct pace_interval { // the last start of an interval trigger
+    struct hash job;   // job_hash of struct check
+    uint16_t trigger;
+    struct seen_key last;
+    uint64_t started_ns; // time of the start, since boot
+    uint64_t paid_ns; // time since boot up to which clock-corrected starts have used the budget, or 0 if none
+};
+
+struct pace_after {
+    struct hash job, upstream; // the started job and its upstream job (zero if it waits for several)
+    struct hash cause;
+    uint64_t at_ms; // monotonic
+};
+
+struct pace {
+    // Owned, unordered. There is one entry per operator-signed trigger, which bounds the size.
+    struct pace_interval *intervals;
+    size_t interval_count, interval_capacity;
+    struct pace_after *afters; // owned ring buffer; NULL until first used
+    size_t after_count, next_after;
+};
+
+void pace_deinit(struct pace *pace); // safe on a zeroed struct
+
+// Returns the last start of an interval trigger, or NULL if it has never started.
+struct pace_interval *pace_find_interval(const struct pace *pace, const struct hash *job, uint16_t trigger);
+// Returns the time since boot up to which earlier starts have used the budget. The next start is allowed
+// after that time.
+uint64_t pace_paid_ns(const struct pace *pace, const struct hash *job, uint16_t trigger, uint64_t period_ns,
+                      uint64_t now_ns);
+void pace_record_interval(struct pace *pace, const struct pace_interval *started);
+
+// Returns false if this upstream job has triggered the job too often in the hour before start->at_ms.
+bool pace_allows_after(const struct pace *pace, const struct pace_after *start);
+void pace_add_after(struct pace *pace, const struct pace_after *start);
+
+#endif

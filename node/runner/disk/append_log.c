@@ -1,0 +1,274 @@
+#include "node/runner/disk/append_log.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <sodium.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "node/os/file_update.h"
+#include "node/os/process_log.h"
+#include "node/os/reserve_file.h"
+
+enum {
+    MAGIC_SIZE = 16,
+    CHECK_SIZE = 8,
+    HEADER_SIZE = 4 + CHECK_SIZE,
+    RESERVE_SIZE = 64 * 1024,
+};
+static const char MAGIC[MAGIC_SIZE] = "katydid-log-1\n";
+
+static void compute_checksum(struct bytes payload, uint8_t out[CHECK_SIZE])
+{
+    uint8_t full[crypto_generichash_BYTES_MIN];
+    uint8_t length[4];
+    crypto_generichash_state state;
+    bytes_store(payload.size, length, sizeof length);
+    crypto_generichash_init(&state, NULL, 0, sizeof full);
+    crypto_generichash_update(&state, length, sizeof length);
+    crypto_generichash_update(&state, payload.data, payload.size);
+    crypto_generichash_final(&state, full, sizeof full);
+    memcpy(out, full, CHECK_SIZE);
+}
+
+static int write_at(int fd, const void *data, size_t size, uint64_t offset)
+{
+    const uint8_t *rest = data;
+    while (size) {
+        ssize_t written = pwrite(fd, rest, size, (off_t)offset);
+        if (written < 0 && errno == EINTR)
+            continue;
+        if (written <= 0)
+            return written < 0 ? -errno : -EIO;
+        rest += written;
+        size -= (size_t)written;
+        offset += (uint64_t)written;
+    }
+    return 0;
+}
+
+static int read_all(int fd, struct buffer *out)
+{
+    struct stat status;
+    if (fstat(fd, &status) != 0)
+        return -errno;
+    if (status.st_size > APPLOG_FILE_SIZE_MAX)
+        return -EFBIG;
+    size_t size = (size_t)status.st_size;
+    GROW(out->data, size, out->capacity);
+    while (out->size < size) {
+        ssize_t got = pread(fd, out->data + out->size, size - out->size, (off_t)out->size);
+        if (got == 0 || (got < 0 && errno != EINTR))
+            return got ? -errno : 0;
+        out->size += got > 0 ? (size_t)got : 0;
+    }
+    return 0;
+}
+
+// Returns true and the payload if a complete entry with a valid checksum starts at `offset`.
+static bool entry_at(struct bytes file, size_t offset, struct bytes *ret_payload)
+{
+    uint8_t check[CHECK_SIZE], expected[CHECK_SIZE];
+    struct reader reader = reader_of(bytes_of(file.data + offset, file.size - offset));
+    size_t size = reader_u32(&reader);
+    reader_copy(&reader, check, sizeof check);
+    if (size == 0 || size > APPLOG_ENTRY_SIZE_MAX || reader.failed || size > reader.rest.size)
+        return false;
+    struct bytes payload = reader_bytes(&reader, size);
+    compute_checksum(payload, expected);
+    if (memcmp(check, expected, sizeof check) != 0)
+        return false;
+    *ret_payload = payload;
+    return true;
+}
+
+static size_t end_of_data(struct bytes file)
+{
+    size_t end = file.size;
+    while (end > MAGIC_SIZE && file.data[end - 1] == 0)
+        end--;
+    return end;
+}
+
+static void read_entries(struct applog *log, struct bytes file, applog_entry *entry, void *context)
+{
+    size_t offset = MAGIC_SIZE, end = end_of_data(file); // no entry can start in the trailing zeroes
+    for (size_t at = offset; at < end;) {
+        struct bytes payload;
+        if (!entry_at(file, at, &payload)) {
+            at++;
+            continue;
+        }
+        log->damaged_bytes += at - offset;
+        at = offset = at + HEADER_SIZE + payload.size;
+        if (entry)
+            entry(context, payload);
+    }
+    log->size_bytes = offset;
+    log->torn_bytes = end > offset ? end - offset : 0;
+}
+
+static int sync_file(int fd)
+{
+    return fsync(fd) == 0 ? 0 : -errno;
+}
+
+static int start_file(struct applog *log)
+{
+    log->size_bytes = log->reserved_bytes = MAGIC_SIZE;
+    return write_at(log->fd, MAGIC, sizeof MAGIC, 0);
+}
+
+static int load(struct applog *log, applog_entry *entry, void *context)
+{
+    CLEANUP(buffer_deinit) struct buffer file = {0};
+    int r = read_all(log->fd, &file);
+    if (r == 0 && file.size >= MAGIC_SIZE && memcmp(file.data, MAGIC, MAGIC_SIZE) != 0)
+        r = -EBADMSG;
+    if (r == 0 && file.size < MAGIC_SIZE) {
+        log->torn_bytes = file.size;
+        r = start_file(log);
+    } else if (r == 0) {
+        read_entries(log, buffer_view(&file), entry, context);
+        log->reserved_bytes = file.size;
+        if (log->torn_bytes && ftruncate(log->fd, (off_t)log->size_bytes) == 0)
+            log->reserved_bytes = log->size_bytes;
+        else if (log->torn_bytes)
+            r = -errno;
+    }
+    return r;
+}
+
+int applog_open(struct applog *log, int directory, const char *name, applog_entry *entry, void *context)
+{
+    *log = (struct applog){.directory = directory};
+    snprintf(log->name, sizeof log->name, "%s", name);
+    log->fd = openat(directory, name, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
+    int r = log->fd < 0 ? -errno : load(log, entry, context);
+    if (r == 0)
+        r = sync_file(log->fd);
+    if (r == 0)
+        r = sync_file(directory);
+    if (r != 0)
+        applog_close(log);
+    return r;
+}
+
+void applog_close(struct applog *log)
+{
+    if (log->fd >= 0)
+        close(log->fd);
+    buffer_deinit(&log->unwritten);
+    log->fd = -1;
+    log->failed = true;
+}
+
+// Preallocates disk space. Failure is ignored, because appends still work while the disk has space.
+static void reserve(struct applog *log, uint64_t wanted)
+{
+    if (wanted <= log->reserved_bytes)
+        return;
+    uint64_t size = (wanted / RESERVE_SIZE + 1) * RESERVE_SIZE;
+    if (fallocate(log->fd, FALLOC_FL_KEEP_SIZE, 0, (off_t)size) == 0)
+        log->reserved_bytes = size;
+}
+
+// Deletes the reserve file, so that entries which stop a job can be written on a full disk. Returns false if
+// there is none.
+static bool free_reserve(const struct applog *log)
+{
+    if (!ballast_exists(log->directory))
+        return false;
+    ballast_remove(log->directory);
+    notice_log(EFFECT_WARNING, "the disk is full; the runner deleted its reserve file to write %s",
+               log->name);
+    return true;
+}
+
+static int write_out(struct applog *log)
+{
+    const struct buffer *entries = &log->unwritten;
+    uint64_t end = log->size_bytes + entries->size;
+    if (end > APPLOG_FILE_SIZE_MAX)
+        return -EFBIG;
+    reserve(log, end);
+    int r = write_at(log->fd, entries->data, entries->size, log->size_bytes);
+    if (r == -ENOSPC && free_reserve(log))
+        r = write_at(log->fd, entries->data, entries->size, log->size_bytes);
+    if (r == 0) {
+        buffer_clear(&log->unwritten);
+        log->size_bytes = end;
+        log->reserved_bytes = MAX_OF(log->reserved_bytes, end);
+    }
+    // Lack of space is temporary; other errors are permanent
+    log->failed = r != 0 && r != -ENOSPC && r != -EDQUOT;
+    return r;
+}
+
+void applog_append_buffered(struct applog *log, struct bytes payload)
+{
+    uint8_t check[CHECK_SIZE];
+    assert(payload.size > 0 && payload.size <= APPLOG_ENTRY_SIZE_MAX);
+    compute_checksum(payload, check);
+    buffer_add_u32(&log->unwritten, (uint32_t)payload.size);
+    buffer_add(&log->unwritten, check, sizeof check);
+    buffer_add(&log->unwritten, payload.data, payload.size);
+    log->unsynced = true;
+}
+
+int applog_append(struct applog *log, struct bytes payload)
+{
+    if (log->failed)
+        return -EIO;
+    size_t late_size = log->unwritten.size;
+    applog_append_buffered(log, payload);
+    int r = write_out(log);
+    if (r != 0)
+        log->unwritten.size = late_size;
+    return r;
+}
+
+int applog_sync(struct applog *log)
+{
+    if (log->failed)
+        return -EIO;
+    if (!log->unsynced)
+        return 0;
+    int r = log->unwritten.size ? write_out(log) : 0;
+    if (fdatasync(log->fd) != 0) { // sync the earlier entries even if the last write failed
+        log->failed = true;
+        return -errno;
+    }
+    log->unsynced = r != 0;
+    return r;
+}
+
+int applog_replace(struct applog *log, applog_write *write, void *context)
+{
+    struct file_update update = {.directory = log->directory, .path = log->name, .is_sole_writer = true};
+    if (log->failed)
+        return -EIO;
+    int r = file_update_begin(&update);
+    struct applog fresh = {.directory = log->directory, .fd = update.fd};
+    memcpy(fresh.name, log->name, sizeof fresh.name);
+    if (r == 0)
+        r = start_file(&fresh);
+    if (r == 0)
+        write(context, &fresh);
+    if (r == 0)
+        r = write_out(&fresh);
+    r = file_update_finish(&update, r);
+    if (update.is_in_place) {
+        fresh.fd = log->fd; // applog_close below closes the old file
+        log->fd = update.fd;
+        log->size_bytes = fresh.size_bytes;
+        log->reserved_bytes = fresh.reserved_bytes;
+        log->unsynced = false;
+        log->failed = r != 0; // the rename may not be durable
+        buffer_clear(&log->unwritten);
+    }
+    applog_close(&fresh);
+    return r;
+}

@@ -1,0 +1,72 @@
+#include "node/runner/disk/checksummed_file.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <sodium.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "node/os/file_update.h"
+
+enum { CHECK_SIZE = 16 };
+
+static void encode(const struct checked_file *file, struct bytes payload, struct buffer *out)
+{
+    char tag[CHECKED_FILE_TAG_SIZE] = {0};
+    uint8_t check[CHECK_SIZE];
+    assert(strlen(file->tag) < sizeof tag);
+    memcpy(tag, file->tag, strlen(file->tag));
+    buffer_add(out, tag, sizeof tag);
+    buffer_add(out, payload.data, payload.size);
+    crypto_generichash(check, sizeof check, out->data, out->size, NULL, 0);
+    buffer_add(out, check, sizeof check);
+}
+
+int checked_file_write(const struct checked_file *file, struct bytes payload)
+{
+    CLEANUP(buffer_deinit) struct buffer content = {0};
+    assert(payload.size <= CHECKED_FILE_SIZE_MAX);
+    encode(file, payload, &content);
+    struct file_update update = {.directory = file->directory, .path = file->name, .is_sole_writer = true};
+    int r = file_update_write(&update, buffer_view(&content), 0600, file->user, file->group);
+    sodium_memzero(content.data, content.size); // the payload may be a secret key
+    return r;
+}
+
+static int check_content(const struct checked_file *file, struct bytes content, struct buffer *ret_payload)
+{
+    CLEANUP(buffer_deinit) struct buffer expected = {0};
+    if (content.size < CHECKED_FILE_TAG_SIZE + CHECK_SIZE)
+        return -EBADMSG;
+    struct bytes payload =
+        bytes_of(content.data + CHECKED_FILE_TAG_SIZE, content.size - CHECKED_FILE_TAG_SIZE - CHECK_SIZE);
+    encode(file, payload, &expected);
+    bool is_valid = bytes_equal(buffer_view(&expected), content);
+    if (is_valid)
+        buffer_add(ret_payload, payload.data, payload.size);
+    sodium_memzero(expected.data, expected.size);
+    return is_valid ? 0 : -EBADMSG;
+}
+
+int checked_file_read(const struct checked_file *file, struct buffer *ret_payload)
+{
+    uint8_t content[CHECKED_FILE_TAG_SIZE + CHECKED_FILE_SIZE_MAX + CHECK_SIZE + 1];
+    struct stat status;
+    int fd = openat(file->directory, file->name, O_RDONLY | O_NONBLOCK | O_NOFOLLOW | O_CLOEXEC);
+    if (fd < 0)
+        return -errno;
+    if (fstat(fd, &status) != 0 || !S_ISREG(status.st_mode)) { // reading a FIFO could block
+        close(fd);
+        return -EBADMSG;
+    }
+    ssize_t size = read(fd, content, sizeof content);
+    int r = size < 0 ? -errno : 0;
+    close(fd);
+    if (r == 0 && (size_t)size == sizeof content)
+        r = -EBADMSG;
+    if (r == 0)
+        r = check_content(file, bytes_of(content, (size_t)size), ret_payload);
+    sodium_memzero(content, sizeof content);
+    return r;
+}

@@ -1,0 +1,92 @@
+#include "node/runner/exec/background.h"
+
+#include <errno.h>
+#include <poll.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/prctl.h>
+#include <sys/resource.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+
+#include "node/os/file.h"
+
+enum { FILE_SIZE_MAX = 1024 * 1024 };
+
+// Returns the number that follows `key` in /proc/PID/FILE, or -1 if there is none.
+static long long read_number(pid_t pid, const char *file, const char *key)
+{
+    char path[64], *end = NULL;
+    CLEANUP(buffer_deinit) struct buffer text = {0};
+    snprintf(path, sizeof path, "/proc/%ld/%s", (long)pid, file);
+    (void)file_load(path, FILE_SIZE_MAX, &text);
+    buffer_add_u8(&text, 0);
+    const char *at = strstr((const char *)text.data, key);
+    long long number = at ? strtoll(at + strlen(key), &end, 10) : -1;
+    if (at && end == at + strlen(key))
+        number = -1;
+    return number;
+}
+
+bool background_is_kept(pid_t pid, bool names_run)
+{
+    return read_number(pid, "limits", "\nMax file locks") == BACKGROUND_MARK ||
+           (!names_run && read_number(pid, "status", "\nNoNewPrivs:") == 0);
+}
+
+// Closes all descriptors except the two pipes, so that this process holds no other pipe or the directory lock
+// open.
+static void keep_only(int output, int errors)
+{
+    dup2(output, STDIN_FILENO);
+    dup2(errors, STDOUT_FILENO);
+    if (syscall(SYS_close_range, 2u, ~0u, 0u) != 0)
+        for (long fd = sysconf(_SC_OPEN_MAX); fd-- > 2;)
+            close((int)fd);
+}
+
+static void read_until_closed(void)
+{
+    struct pollfd ends[] = {{.fd = STDIN_FILENO, .events = POLLIN}, {.fd = STDOUT_FILENO, .events = POLLIN}};
+    char dropped[16 * 1024];
+    while ((ends[0].fd >= 0 || ends[1].fd >= 0) && poll(ends, COUNT_OF(ends), -1) > 0)
+        for (size_t i = 0; i < COUNT_OF(ends); i++) {
+            ssize_t size = ends[i].revents ? read(ends[i].fd, dropped, sizeof dropped) : 1;
+            if (size == 0 || (size < 0 && errno != EAGAIN))
+                ends[i].fd = -1;
+        }
+}
+
+static _Noreturn void drain(int output, int errors)
+{
+    sigset_t none;
+    keep_only(output, errors);
+    setsid();
+    (void)!chdir("/");
+    prctl(PR_SET_NAME, "katydid-drain", 0, 0, 0);
+    sigemptyset(&none);
+    sigprocmask(SIG_SETMASK, &none, NULL);
+    read_until_closed();
+    _exit(0);
+}
+
+static bool has_writer(int descriptor)
+{
+    struct pollfd end = {.fd = descriptor};
+    return descriptor >= 0 && poll(&end, 1, 0) == 0;
+}
+
+void background_drain(int output, int errors)
+{
+    struct rlimit limit;
+    if ((!has_writer(output) && !has_writer(errors)) || getrlimit(RLIMIT_LOCKS, &limit) != 0)
+        return;
+    pid_t pid = fork();
+    if (pid == 0)
+        drain(output, errors);
+    limit.rlim_cur = BACKGROUND_MARK;
+    if (pid > 0) // the parent sets the marker, so that no sweep can see the child without it
+        (void)prlimit(pid, RLIMIT_LOCKS, &limit, NULL);
+}

@@ -1,0 +1,25 @@
+// background.h - lets the background processes of a job with `background: keep` outlive the run, as under
+// cron.
+//
+// Daemons change their session, parent and environment, but not an unused resource limit. The command
+// therefore starts with a marker value in RLIMIT_LOCKS, which Linux has not enforced since 2.4, and all its
+// descendants inherit it. This needs no state, so it outlasts the run and the runner. The marker is not a
+// privilege: any process can set it on itself.
+#ifndef NODE_RUNNER_EXEC_BACKGROUND_H
+#define NODE_RUNNER_EXEC_BACKGROUND_H
+
+#include <sys/types.h>
+
+#include "proto/base/base.h"
+
+#define BACKGROUND_MARK 1801548921 // "katy"
+
+// Returns true if the process carries the marker. PAM sessions (sudo, su) reset all limits, so a process
+// without KATYDID_RUN also counts if it may gain privileges, which no process of an ordinary job may.
+bool background_is_kept(pid_t pid, bool names_run);
+
+// If either pipe still has a writer, forks a small process that discards their output, so that the writer
+// does not die of SIGPIPE. The caller keeps ownership of the descriptors; pass -1 for none.
+void background_drain(int output, int errors);
+
+#endif

@@ -1,0 +1,111 @@
+#include "node/runner/exec/cleanup_process.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <signal.h>
+#include <sys/prctl.h>
+#include <sys/syscall.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+enum { PIPE_SIZE = 1024 * 1024 }; // holds 65,536 messages, because the runner's writes do not block
+
+struct report {
+    uint64_t start_ticks;
+    int32_t pid;
+    int32_t is_stopped;
+};
+
+// Closes all descriptors except `input`, so that this process holds no other pipe or the directory lock open.
+static void keep_only(int input)
+{
+    dup2(input, STDIN_FILENO);
+    if (syscall(SYS_close_range, 1u, ~0u, 0u) != 0)
+        for (long fd = sysconf(_SC_OPEN_MAX); fd-- > 1;)
+            close((int)fd);
+}
+
+static void apply_report(struct descendants_list *stopped, const struct report *report)
+{
+    for (size_t i = stopped->count; i-- > 0;)
+        if (stopped->items[i].pid == report->pid)
+            stopped->items[i] = stopped->items[--stopped->count];
+    if (report->is_stopped)
+        *APPEND(stopped->items, stopped->count, stopped->capacity) =
+            (struct descendants_process){.pid = report->pid, .start_ticks = report->start_ticks};
+}
+
+static _Noreturn void cleanup_main(int input, const struct cgroup_tree *tree)
+{
+    struct descendants_list stopped = {0};
+    struct report report;
+    sigset_t all;
+    sigfillset(&all);
+    sigprocmask(SIG_SETMASK, &all, NULL);
+    keep_only(input);
+    setsid();
+    prctl(PR_SET_NAME, "katydid-warden", 0, 0, 0);
+    while (read(STDIN_FILENO, &report, sizeof report) == sizeof report)
+        apply_report(&stopped, &report);
+    for (size_t i = 0; i < stopped.count; i++)
+        descendants_signal(&stopped.items[i], SIGKILL);
+    cgroup_abandon(tree);
+    _exit(0);
+}
+
+void warden_open(struct warden *warden, const struct cgroup_tree *tree)
+{
+    int ends[2];
+    if (warden->pid || pipe2(ends, O_CLOEXEC) != 0)
+        return;
+    pid_t pid = fork();
+    if (pid == 0)
+        cleanup_main(ends[0], tree);
+    close(ends[0]);
+    if (pid < 0) {
+        close(ends[1]);
+        return;
+    }
+    fcntl(ends[1], F_SETFL, O_NONBLOCK);
+    fcntl(ends[1], F_SETPIPE_SZ, PIPE_SIZE);
+    *warden = (struct warden){.pid = pid, .pipe = ends[1]};
+}
+
+void warden_ended(struct warden *warden, pid_t pid)
+{
+    if (!warden->pid || pid != warden->pid)
+        return;
+    close(warden->pipe);
+    *warden = (struct warden){0};
+}
+
+void warden_renew(struct warden *warden, const struct cgroup_tree *tree)
+{
+    pid_t pid = warden->pid;
+    if (!pid)
+        return;
+    kill(pid, SIGKILL);
+    while (waitpid(pid, NULL, 0) < 0 && errno == EINTR)
+        continue;
+    warden_ended(warden, pid);
+    warden_open(warden, tree);
+}
+
+void warden_close(struct warden *warden)
+{
+    pid_t pid = warden->pid;
+    if (!pid)
+        return;
+    (void)!write(warden->pipe, "", 1); // a short message means EOF; a hung start may still hold the pipe open
+    warden_ended(warden, pid);
+    kill(pid, SIGCONT);
+    while (waitpid(pid, NULL, 0) < 0 && errno == EINTR)
+        continue;
+}
+
+void warden_track(const struct warden *warden, const struct descendants_process *process, bool is_stopped)
+{
+    const struct report report = {process->start_ticks, process->pid, is_stopped};
+    if (warden->pid)
+        (void)!write(warden->pipe, &report, sizeof report);
+}

@@ -1,0 +1,27 @@
+// cleanup_process.h - cleanup process that briefly outlives the runner, so that no process stays frozen.
+//
+// The kernel kills a command when the runner dies, but not the command's children. The next runner finds
+// those, but until it starts, frozen ones would keep their locks and memory. The cleanup process waits for
+// EOF on a pipe from the runner, then kills everything in the run cgroups and every process reported as
+// stopped. It is started only when a run is first frozen or limited.
+#ifndef NODE_RUNNER_EXEC_CLEANUP_PROCESS_H
+#define NODE_RUNNER_EXEC_CLEANUP_PROCESS_H
+
+#include "node/runner/exec/cgroup.h"
+#include "node/runner/exec/descendants.h"
+
+struct warden {
+    pid_t pid; // 0 if not running
+    int pipe;
+};
+
+// Starts the cleanup process unless it is running. If that fails, the next runner cleans up instead.
+void warden_open(struct warden *warden, const struct cgroup_tree *tree);
+// After a hot upgrade, replaces the old executable's cleanup process without letting it clean up.
+void warden_renew(struct warden *warden, const struct cgroup_tree *tree);
+void warden_close(struct warden *warden);            // triggers the cleanup and waits for it to finish
+void warden_ended(struct warden *warden, pid_t pid); // call for every reaped child
+// Reports a process to the cleanup process. Call before stopping it and after resuming it.
+void warden_track(const struct warden *warden, const struct descendants_process *process, bool is_stopped);
+
+#endif

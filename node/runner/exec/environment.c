@@ -1,0 +1,70 @@
+#include "node/runner/exec/environment.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "node/calendar/instant.h"
+
+static char **find_entry(const struct environment *environment, const char *name)
+{
+    size_t size = strlen(name);
+    for (size_t i = 0; i < environment->count; i++)
+        if (strncmp(environment->entries[i], name, size) == 0 && environment->entries[i][size] == '=')
+            return &environment->entries[i];
+    return NULL;
+}
+
+void environment_set(struct environment *environment, const char *name, const char *value)
+{
+    size_t room = strlen(name) + strlen(value) + 2;
+    char *entry = base_alloc(1, room);
+    snprintf(entry, room, "%s=%s", name, value);
+    char **existing = find_entry(environment, name);
+    if (existing) {
+        free(*existing);
+        *existing = entry;
+    } else {
+        GROW(environment->entries, environment->count + 2, environment->capacity);
+        environment->entries[environment->count++] = entry;
+        environment->entries[environment->count] = NULL;
+    }
+}
+
+void environment_init(struct environment *environment, const struct definition *definition,
+                      const struct account *account, const struct environment_run *run)
+{
+    char run_text[2 * RUN_ID_SIZE + 1], attempt[16], due[INSTANT_TEXT_SIZE];
+    *environment = (struct environment){0};
+    environment_set(environment, "PATH", ENVIRONMENT_PATH);
+    environment_set(environment, "HOME", account->home);
+    environment_set(environment, "USER", account->name);
+    environment_set(environment, "LOGNAME", account->name);
+    environment_set(environment, "SHELL", "/bin/sh");
+    environment_set(environment, "LANG", "C.UTF-8");
+    for (size_t i = 0; i < definition->environment_count; i++)
+        environment_set(environment, definition->environment[i].key, definition->environment[i].value);
+    hex_encode(run->run.b, sizeof run->run.b, run_text);
+    instant_print(run->due_ms, due);
+    snprintf(attempt, sizeof attempt, "%u", (unsigned)run->attempt);
+    environment_set(environment, "KATYDID_JOB", run->job);
+    environment_set(environment, ENVIRONMENT_RUN, run_text);
+    environment_set(environment, "KATYDID_DUE", due);
+    environment_set(environment, "KATYDID_ATTEMPT", attempt);
+    environment_set(environment, "KATYDID_NODE", run->node);
+    environment_set(environment, "KATYDID_CAUSE", run->cause);
+}
+
+void environment_deinit(struct environment *environment)
+{
+    for (size_t i = 0; i < environment->count; i++)
+        free(environment->entries[i]);
+    free(environment->entries);
+    *environment = (struct environment){0};
+}
+
+const char *environment_find(const struct environment *environment, const char *name)
+{
+    char **entry = find_entry(environment, name);
+    return entry ? *entry + strlen(name) + 1 : NULL;
+}

@@ -1,0 +1,39 @@
+// environment.h - builds the environment of a job's command.
+//
+// The defaults PATH, HOME, USER, LOGNAME, SHELL and LANG come first, then the definition's variables, which
+// may override them. Last come KATYDID_JOB, KATYDID_RUN, KATYDID_DUE, KATYDID_ATTEMPT, KATYDID_NODE,
+// KATYDID_CAUSE and the details of the cause, which cannot be overridden. Nothing is inherited from the
+// agent's environment.
+#ifndef NODE_RUNNER_EXEC_ENVIRONMENT_H
+#define NODE_RUNNER_EXEC_ENVIRONMENT_H
+
+#include "node/runner/exec/account.h"
+#include "proto/record/definition.h"
+
+#define ENVIRONMENT_PATH   "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
+#define ENVIRONMENT_PREFIX "KATYDID_"
+#define ENVIRONMENT_RUN    "KATYDID_RUN" // identifies the processes of a run
+
+struct environment_run {
+    const char *job; // "namespace/name"
+    struct run_id run;
+    int64_t due_ms;
+    uint32_t attempt;
+    const char *node;  // node name
+    const char *cause; // "schedule", "order", "boot" ...
+};
+
+struct environment {
+    char **entries; // owned; "NAME=value", ends with NULL
+    size_t count, capacity;
+};
+
+void environment_init(struct environment *environment, const struct definition *definition,
+                      const struct account *account, const struct environment_run *run);
+void environment_deinit(struct environment *environment);
+// Copies name and value
+void environment_set(struct environment *environment, const char *name, const char *value);
+// Returns NULL if not set
+const char *environment_find(const struct environment *environment, const char *name);
+
+#endif

@@ -1,0 +1,178 @@
+#include "node/runner/exec/exec_check.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "node/runner/exec/environment.h"
+#include "proto/record/definition.h"
+#include "proto/reason/reason.h"
+
+// Disables the sanitizers, which do not know the stack that a cloned child runs on.
+#define IN_CHILD __attribute__((no_sanitize("address", "undefined")))
+
+static size_t first_path_size(const char *line)
+{
+    static const char PLAIN[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789/._-+";
+    size_t size = strspn(line, PLAIN);
+    return line[0] == '/' && strchr(" \t\n;|&<>", line[size]) ? size : 0;
+}
+
+struct flaw_subject flaw_subject_of(const struct definition *definition, const char *node)
+{
+    struct flaw_subject subject = {.is_for_shell = definition->shell != NULL};
+    const char *text = definition->shell ? definition->shell : definition->argv[0];
+    size_t size = definition->shell ? first_path_size(text) : strlen(text);
+    if (size < sizeof subject.program)
+        memcpy(subject.program, text, size);
+    snprintf(subject.node, sizeof subject.node, "%s", node);
+    return subject;
+}
+
+const char *flaw_search_path(const struct definition *definition)
+{
+    for (size_t i = 0; i < definition->environment_count; i++)
+        if (strcmp(definition->environment[i].key, "PATH") == 0)
+            return definition->environment[i].value;
+    return ENVIRONMENT_PATH;
+}
+
+// ---- checking ----
+
+// Returns false only if the path certainly does not exist. An inaccessible path may exist.
+IN_CHILD static bool may_exist(const char *path)
+{
+    return access(path, F_OK) == 0 || (errno != ENOENT && errno != ENOTDIR);
+}
+
+// Searches for a program as the runner does. Returns false if it is certainly missing. Sets `path` to "" if
+// the location cannot be determined.
+IN_CHILD static bool find_program(const char *name, const char *search_path, char path[FLAW_ROOM])
+{
+    size_t name_size = strlen(name) + 1;
+    bool is_hidden = false;
+    path[0] = '\0';
+    if (name[0] == '/')
+        return may_exist(memcpy(path, name, name_size));
+    if (strchr(name, '/'))
+        return true;
+    for (const char *folder = search_path; *folder; folder += *folder == ':') {
+        size_t size = strcspn(folder, ":");
+        if (size && (folder[0] != '/' || size + 1 + name_size > FLAW_ROOM))
+            return true;
+        memcpy(path, folder, size);
+        path[size] = '/';
+        memcpy(path + size + 1, name, name_size);
+        if (size && access(path, F_OK) == 0)
+            return true;
+        is_hidden |= size && may_exist(path);
+        path[0] = '\0';
+        folder += size;
+    }
+    return is_hidden;
+}
+
+// Copies the next word into `word` and returns the text after it.
+IN_CHILD static const char *next_word(const char *text, char word[FLAW_ROOM])
+{
+    text += strspn(text, " \t");
+    size_t size = strcspn(text, " \t");
+    memcpy(word, text, size);
+    word[size] = '\0';
+    return text + size;
+}
+
+// Returns false if the script's interpreter is missing. `line` is the text after #!.
+IN_CHILD static bool find_interpreter(const char *line, const char *search_path, char interpreter[FLAW_ROOM])
+{
+    char word[FLAW_ROOM];
+    next_word(next_word(line, interpreter), word);
+    const char *slash = strrchr(interpreter, '/');
+    if (slash && strcmp(slash, "/env") == 0 && word[0] && word[0] != '-' && !strchr(word, '='))
+        memcpy(interpreter, word, strlen(word) + 1);
+    return !interpreter[0] || find_program(interpreter, search_path, word);
+}
+
+IN_CHILD static enum flaw_kind inspect_script(const char *search_path, struct flaw *flaw)
+{
+    char line[FLAW_ROOM];
+    int file = open(flaw->path, O_RDONLY | O_NONBLOCK | O_NOCTTY | O_CLOEXEC);
+    ssize_t size = file < 0 ? -1 : read(file, line, sizeof line - 1);
+    if (file >= 0)
+        close(file);
+    if (size < 0)
+        return FLAW_NONE;
+    line[size] = '\0';
+    bool has_shebang = strncmp(line, "#!", 2) == 0, is_text = strlen(line) == (size_t)size;
+    line[strcspn(line, "\n")] = '\0';
+    if (!has_shebang && !is_text)
+        return FLAW_NONE;
+    if (strchr(line, '\r'))
+        return FLAW_CRLF;
+    if (!has_shebang)
+        return FLAW_NO_SHEBANG;
+    return find_interpreter(line + 2, search_path, flaw->interpreter) ? FLAW_NONE : FLAW_INTERPRETER;
+}
+
+IN_CHILD static enum flaw_kind inspect_program(const struct flaw_subject *subject, const char *search_path,
+                                               struct flaw *flaw)
+{
+    struct stat status;
+    if (!find_program(subject->program, search_path, flaw->path))
+        return FLAW_MISSING;
+    if (stat(flaw->path, &status) != 0)
+        return errno == EACCES && subject->is_as_user ? FLAW_FORBIDDEN : FLAW_NONE;
+    if (!S_ISREG(status.st_mode))
+        return FLAW_NOT_A_FILE;
+    if (!(status.st_mode & 0111))
+        return FLAW_MODE;
+    if (subject->is_as_user && access(flaw->path, X_OK) != 0)
+        return FLAW_FORBIDDEN;
+    return inspect_script(search_path, flaw);
+}
+
+IN_CHILD void flaw_find(const struct flaw_subject *subject, const char *search_path, struct flaw *ret_flaw)
+{
+    ret_flaw->kind = subject->program[0] ? inspect_program(subject, search_path, ret_flaw) : FLAW_NONE;
+}
+
+// ---- reporting ----
+
+bool flaw_is_fatal(const struct flaw_subject *subject, const struct flaw *flaw)
+{
+    return flaw->kind != FLAW_NONE && !(flaw->kind == FLAW_NO_SHEBANG && subject->is_for_shell);
+}
+
+bool flaw_is_script_error(const struct flaw *flaw)
+{
+    return flaw->kind == FLAW_CRLF || flaw->kind == FLAW_INTERPRETER || flaw->kind == FLAW_NO_SHEBANG;
+}
+
+struct reason flaw_explain(const struct flaw_subject *subject, const struct flaw *flaw)
+{
+    const char *path = flaw->path, *node = subject->node;
+    switch (flaw->kind) {
+    case FLAW_NONE:
+        break;
+    case FLAW_MISSING:
+        return reason_make(subject->program[0] == '/' ? REASON_PROGRAM_MISSING : REASON_PROGRAM_NOT_IN_PATH,
+                           subject->program, node);
+    case FLAW_FORBIDDEN:
+        return reason_make(REASON_PROGRAM_FORBIDDEN, path, node);
+    case FLAW_NOT_A_FILE:
+        return reason_make(REASON_PROGRAM_NOT_A_FILE, path, node);
+    case FLAW_MODE:
+        return reason_make(REASON_PROGRAM_NOT_EXECUTABLE, path, node);
+    case FLAW_CRLF:
+        return reason_make(REASON_PROGRAM_CRLF, path, node);
+    case FLAW_INTERPRETER:
+        return reason_make(REASON_PROGRAM_INTERPRETER_MISSING, path, flaw->interpreter, node);
+    case FLAW_NO_SHEBANG:
+        return reason_make(subject->is_for_shell ? REASON_PROGRAM_READ_BY_SHELL : REASON_PROGRAM_NO_SHEBANG,
+                           path, node);
+    }
+    return (struct reason){0};
+}

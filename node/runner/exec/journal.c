@@ -1,0 +1,280 @@
+#include "node/runner/exec/journal.h"
+
+#include <errno.h>
+#include <stdlib.h>
+
+#include "proto/base/sorted.h"
+
+enum mark {
+    MARK_STARTED = 1,  // payload: key, boot id, STARTED frame
+    MARK_ENDED,        // payload: ENDED frame
+    MARK_ACKNOWLEDGED, // payload: run id
+    MARK_SEEN,         // payload: key, attempt, time; replay-guard entry of an acknowledged run
+    MARK_WATERMARK,    // payload: series, due time
+};
+
+enum { COMPACT_SIZE_MIN = 2 * 1024 * 1024 }; // a few seconds of entries at 1,000 runs per second
+
+// The latest journal entry of an unacknowledged run, kept for compaction.
+struct journal_open_run {
+    struct run_id run;
+    struct buffer mark; // owned; MARK_STARTED, then MARK_ENDED
+};
+
+static void add_key(struct buffer *out, const struct seen_key *key)
+{
+    buffer_add(out, key->occurrence, sizeof key->occurrence);
+    buffer_add_u64(out, key->series);
+    buffer_add_u64(out, (uint64_t)key->due_ms);
+}
+
+static struct seen_key read_key(struct reader *reader)
+{
+    struct seen_key key;
+    reader_copy(reader, key.occurrence, sizeof key.occurrence);
+    key.series = reader_u64(reader);
+    key.due_ms = (int64_t)reader_u64(reader);
+    return key;
+}
+
+static int compare(const void *element, const void *run)
+{
+    struct journal_open_run *const *open = element;
+    return id_compare(&(*open)->run, run, sizeof(struct run_id));
+}
+
+static struct journal_open_run *find_open(const struct journal *journal, const struct run_id *run)
+{
+    size_t at;
+    return sorted_find(SORTED(journal->open, journal->open_count, compare), run, &at) ? journal->open[at]
+                                                                                      : NULL;
+}
+
+// Returns the entry of an unacknowledged run, creating it if necessary.
+static struct journal_open_run *get_open(struct journal *journal, const struct run_id *run)
+{
+    size_t at;
+    if (sorted_find(SORTED(journal->open, journal->open_count, compare), run, &at))
+        return journal->open[at];
+    struct journal_open_run **place =
+        SORTED_INSERT(journal->open, journal->open_count, journal->open_capacity, at);
+    *place = base_alloc(1, sizeof **place);
+    (*place)->run = *run;
+    return *place;
+}
+
+static void remove_open(struct journal *journal, struct journal_open_run *open)
+{
+    size_t at;
+    bool found = sorted_find(SORTED(journal->open, journal->open_count, compare), &open->run, &at);
+    assert(found);
+    SORTED_REMOVE(journal->open, journal->open_count, at);
+    buffer_deinit(&open->mark);
+    free(open);
+}
+
+struct started {
+    struct seen_key key;
+    struct journal_leftover leftover;
+};
+
+static bool read_started(struct bytes payload, struct started *ret)
+{
+    struct reader reader = reader_of(payload);
+    (void)reader_u8(&reader);
+    ret->key = read_key(&reader);
+    reader_copy(&reader, ret->leftover.boot, sizeof ret->leftover.boot);
+    return frame_decode(reader.rest, &ret->leftover.frame) == 0 && ret->leftover.frame.kind == FRAME_STARTED;
+}
+
+static bool read_ended(struct bytes payload, struct frame *ret)
+{
+    return frame_decode(bytes_of(payload.data + 1, payload.size - 1), ret) == 0 && ret->kind == FRAME_ENDED;
+}
+
+static void load_started(struct journal *journal, struct bytes payload)
+{
+    struct started started;
+    if (!read_started(payload, &started))
+        return;
+    const struct frame *frame = &started.leftover.frame;
+    bool is_added = seen_add(&journal->seen, &started.key, frame->start.attempt, frame->started_ms);
+    if (is_added && !find_open(journal, &frame->run))
+        buffer_add(&get_open(journal, &frame->run)->mark, payload.data, payload.size);
+}
+
+static void load_ended(struct journal *journal, struct bytes payload)
+{
+    struct frame frame;
+    if (!read_ended(payload, &frame))
+        return;
+    // Creates the entry if the start record was damaged
+    struct journal_open_run *open = get_open(journal, &frame.run);
+    buffer_clear(&open->mark);
+    buffer_add(&open->mark, payload.data, payload.size);
+}
+
+static void load_mark(void *context, struct bytes payload)
+{
+    struct journal *journal = context;
+    struct reader *reader = &(struct reader){.rest = payload};
+    enum mark entry = (enum mark)reader_u8(reader);
+    if (entry == MARK_STARTED) {
+        load_started(journal, payload);
+    } else if (entry == MARK_ENDED) {
+        load_ended(journal, payload);
+    } else if (entry == MARK_ACKNOWLEDGED) {
+        struct run_id run;
+        reader_copy(reader, run.b, sizeof run.b);
+        struct journal_open_run *open = reader_is_done(reader) ? find_open(journal, &run) : NULL;
+        if (open)
+            remove_open(journal, open);
+    } else if (entry == MARK_SEEN) {
+        struct seen_key key = read_key(reader);
+        uint16_t attempt = reader_u16(reader);
+        int64_t at_ms = (int64_t)reader_u64(reader);
+        if (reader_is_done(reader) && attempt > 0)
+            // Cannot fail: the entry fitted when it was written
+            (void)!seen_add(&journal->seen, &key, attempt, at_ms);
+    } else if (entry == MARK_WATERMARK) {
+        uint64_t series = reader_u64(reader);
+        int64_t due_ms = (int64_t)reader_u64(reader);
+        if (reader_is_done(reader))
+            seen_add_watermark(&journal->seen, series, due_ms);
+    }
+}
+
+static void write_seen(struct applog *fresh, const struct seen *seen)
+{
+    CLEANUP(buffer_deinit) struct buffer out = {0};
+    for (size_t i = 0; i < seen->watermark_count; i++) {
+        buffer_clear(&out);
+        buffer_add_u8(&out, MARK_WATERMARK);
+        buffer_add_u64(&out, seen->watermarks[i].series);
+        buffer_add_u64(&out, (uint64_t)seen->watermarks[i].due_ms);
+        applog_append_buffered(fresh, buffer_view(&out));
+    }
+    for (size_t i = 0; i < seen->slot_count; i++) {
+        const struct seen_entry *entry = &seen->slots[i];
+        if (entry->attempt == 0)
+            continue;
+        buffer_clear(&out);
+        buffer_add_u8(&out, MARK_SEEN);
+        add_key(&out, &entry->key);
+        buffer_add_u16(&out, entry->attempt);
+        buffer_add_u64(&out, (uint64_t)entry->at_ms);
+        applog_append_buffered(fresh, buffer_view(&out));
+    }
+}
+
+static void write_compacted(void *context, struct applog *fresh)
+{
+    const struct journal *journal = context;
+    write_seen(fresh, &journal->seen);
+    for (size_t i = 0; i < journal->open_count; i++)
+        applog_append_buffered(fresh, buffer_view(&journal->open[i]->mark));
+}
+
+static int compact(struct journal *journal, int64_t wall_ms)
+{
+    seen_expire(&journal->seen, wall_ms);
+    int r = applog_replace(&journal->log, write_compacted, journal);
+    journal->compact_at_bytes = MAX_OF(journal->log.size_bytes * 3, (uint64_t)COMPACT_SIZE_MIN);
+    return r;
+}
+
+int journal_forget_ahead(struct journal *journal, int64_t wall_ms)
+{
+    seen_forget_ahead(&journal->seen, wall_ms);
+    return compact(journal, wall_ms);
+}
+
+static void report_leftovers(struct journal *journal, journal_leftover_fn *left, void *context)
+{
+    for (size_t i = 0; i < journal->open_count; i++) {
+        struct bytes entry = buffer_view(&journal->open[i]->mark);
+        struct started started = {0};
+        bool known = entry.data[0] == MARK_STARTED ? read_started(entry, &started)
+                                                   : read_ended(entry, &started.leftover.frame);
+        if (known)
+            left(context, &started.leftover);
+    }
+}
+
+int journal_open(struct journal *journal, int directory, int64_t wall_ms, journal_leftover_fn *left,
+                 void *context)
+{
+    *journal = (struct journal){.log.fd = -1, .compact_at_bytes = COMPACT_SIZE_MIN};
+    int r = applog_open(&journal->log, directory, "journal", load_mark, journal);
+    // If the disk is too full to compact, keep using the old file, which is still valid.
+    if (r == 0 && journal->log.size_bytes > COMPACT_SIZE_MIN)
+        r = compact(journal, wall_ms);
+    if (r == -ENOSPC)
+        r = 0;
+    if (r == 0)
+        report_leftovers(journal, left, context);
+    else
+        journal_close(journal);
+    return r;
+}
+
+void journal_close(struct journal *journal)
+{
+    while (journal->open_count)
+        remove_open(journal, journal->open[journal->open_count - 1]);
+    free(journal->open);
+    seen_deinit(&journal->seen);
+    applog_close(&journal->log);
+    *journal = (struct journal){.log = {.fd = -1, .failed = true}};
+}
+
+int journal_start(struct journal *journal, const struct journal_leftover *start, const struct seen_key *key)
+{
+    const struct frame *frame = &start->frame;
+    assert(frame->kind == FRAME_STARTED);
+    if (!seen_add(&journal->seen, key, frame->start.attempt, frame->started_ms))
+        return JOURNAL_FULL;
+    struct journal_open_run *open = get_open(journal, &frame->run);
+    buffer_clear(&open->mark);
+    buffer_add_u8(&open->mark, MARK_STARTED);
+    add_key(&open->mark, key);
+    buffer_add(&open->mark, start->boot, sizeof start->boot);
+    frame_encode(frame, &open->mark);
+    int r = applog_append(&journal->log, buffer_view(&open->mark));
+    if (r == 0 && key->series == 0)
+        r = applog_sync(&journal->log);
+    if (r != 0)
+        remove_open(journal, open);
+    return r;
+}
+
+int journal_end(struct journal *journal, const struct frame *ended)
+{
+    struct journal_open_run *open =
+        get_open(journal, &ended->run); // creates the entry if an inherited run's start record was damaged
+    assert(ended->kind == FRAME_ENDED);
+    buffer_clear(&open->mark);
+    buffer_add_u8(&open->mark, MARK_ENDED);
+    frame_encode(ended, &open->mark);
+    return applog_append(&journal->log, buffer_view(&open->mark));
+}
+
+void journal_acknowledge(struct journal *journal, const struct run_id *run)
+{
+    CLEANUP(buffer_deinit) struct buffer out = {0};
+    struct journal_open_run *open = find_open(journal, run);
+    if (!open)
+        return;
+    remove_open(journal, open);
+    buffer_add_u8(&out, MARK_ACKNOWLEDGED);
+    buffer_add(&out, run->b, sizeof run->b);
+    applog_append_buffered(&journal->log, buffer_view(&out));
+}
+
+int journal_sync(struct journal *journal, int64_t wall_ms)
+{
+    // If compaction fails, the old file is still valid and is synced instead.
+    if (journal->log.size_bytes > journal->compact_at_bytes && compact(journal, wall_ms) == 0)
+        return 0;
+    return applog_sync(&journal->log);
+}

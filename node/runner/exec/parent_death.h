@@ -1,0 +1,22 @@
+// parent_death.h - parent-death signal that kills a command when the runner dies, but not when the runner calls
+// exec.
+//
+// PR_SET_PDEATHSIG cannot distinguish the two: it fires when the thread that started the command exits, and
+// exec ends all threads but one. Instead the runner holds both ends of an unused pipe, each set to send
+// SIGKILL to the command when the other is closed (O_ASYNC, F_SETSIG). The ends stay open across a hot
+// upgrade and close when the runner dies.
+#ifndef NODE_RUNNER_EXEC_PARENT_DEATH_H
+#define NODE_RUNNER_EXEC_PARENT_DEATH_H
+
+#include "proto/base/base.h"
+
+struct lifeline { // a zeroed struct means no pipe
+    int ends[2];  // close-on-exec; the command makes itself their signal owner (spawn.c)
+};
+
+// Creates the pipe, or leaves it zeroed if the system lacks support. Returns false and sets errno if no
+// descriptors are left.
+bool lifeline_open(struct lifeline *ret_lifeline) WARN_UNUSED;
+void lifeline_close(struct lifeline *lifeline); // kills the command if it is still running
+
+#endif

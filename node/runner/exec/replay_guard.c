@@ -1,0 +1,224 @@
+#include "node/runner/exec/replay_guard.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "proto/record/ledger.h"
+#include "proto/record/spread.h"
+#include "proto/base/sorted.h"
+
+enum { SLOT_COUNT_MIN = 256 };
+
+struct seen_key seen_key_of(const struct ledger_occurrence *occurrence)
+{
+    struct seen_key key = {.due_ms = occurrence->due_ms};
+    struct hasher hasher;
+    struct hash hash;
+    if (occurrence->trigger == OCCURRENCE_ORDER) {
+        hash = hash_tagged("katydid-seen-order", bytes_of(occurrence->cause.b, sizeof occurrence->cause.b));
+        memcpy(key.occurrence, hash.b, sizeof key.occurrence);
+        uint16_t number = parts_place_of(&occurrence->target).number;
+        static_assert(PARTS_COUNT_MAX <= UINT8_MAX + 1, "a task number must fit in one byte");
+        if (number) // task 1 keeps the plain key, so that adding shards to a job cannot replay a request
+            key.occurrence[0] ^= (uint8_t)(number - 1);
+        key.due_ms = 0;
+        return key;
+    }
+    hash = occurrence_id_of(occurrence).hash;
+    memcpy(key.occurrence, hash.b, sizeof key.occurrence);
+    hasher_start(&hasher, "katydid-seen-series");
+    hasher_add_text(&hasher, occurrence->job);
+    hasher_add_u64(&hasher, occurrence->life);
+    hasher_add_u64(&hasher, occurrence->schedule_version);
+    hasher_add_u64(&hasher, occurrence->trigger);
+    hasher_add(&hasher, occurrence->target.b, sizeof occurrence->target.b);
+    hash = hasher_finish(&hasher);
+    memcpy(&key.series, hash.b, sizeof key.series);
+    key.series |= 1; // 0 is reserved for manual runs
+    return key;
+}
+
+void seen_deinit(struct seen *seen)
+{
+    free(seen->slots);
+    free(seen->watermarks);
+    *seen = (struct seen){0};
+}
+
+// Returns the slot that holds `key`, or the empty slot where it would be inserted.
+static struct seen_entry *find_slot(const struct seen *seen, const struct seen_key *key)
+{
+    uint64_t start = bytes_load(key->occurrence, sizeof start); // the key is already a hash
+    for (size_t i = (size_t)start & (seen->slot_count - 1);; i = (i + 1) & (seen->slot_count - 1)) {
+        struct seen_entry *entry = &seen->slots[i];
+        if (entry->attempt == 0 ||
+            memcmp(entry->key.occurrence, key->occurrence, sizeof key->occurrence) == 0)
+            return entry;
+    }
+}
+
+uint16_t seen_attempt(const struct seen *seen, const struct seen_key *key)
+{
+    return seen->slot_count ? find_slot(seen, key)->attempt : 0;
+}
+
+bool seen_was_early(const struct seen *seen, const struct seen_key *key, int64_t offset_ms)
+{
+    const struct seen_entry *entry = seen->slot_count ? find_slot(seen, key) : NULL;
+    return entry && entry->attempt && entry->key.series &&
+           entry->at_ms + offset_ms + SEEN_EARLY_MS < entry->key.due_ms;
+}
+
+static int compare_watermarks(const void *element, const void *key)
+{
+    const struct seen_watermark *watermark = element;
+    const uint64_t *series = key;
+    return (watermark->series > *series) - (watermark->series < *series);
+}
+
+static bool find_watermark(const struct seen *seen, uint64_t series, size_t *ret_at)
+{
+    return sorted_find(SORTED(seen->watermarks, seen->watermark_count, compare_watermarks), &series, ret_at);
+}
+
+bool seen_is_forgotten(const struct seen *seen, const struct seen_key *key)
+{
+    size_t at;
+    return find_watermark(seen, key->series, &at) && key->due_ms <= seen->watermarks[at].due_ms;
+}
+
+void seen_add_watermark(struct seen *seen, uint64_t series, int64_t due_ms)
+{
+    size_t at;
+    if (find_watermark(seen, series, &at)) {
+        seen->watermarks[at].due_ms = MAX_OF(seen->watermarks[at].due_ms, due_ms);
+        return;
+    }
+    struct seen_watermark *added =
+        SORTED_INSERT(seen->watermarks, seen->watermark_count, seen->watermark_capacity, at);
+    *added = (struct seen_watermark){series, due_ms};
+}
+
+// Rehashes all entries into `slot_count` slots. Must be called after emptying a slot and before the next
+// lookup.
+static void rebuild(struct seen *seen, size_t slot_count)
+{
+    struct seen old = *seen;
+    seen->slots = base_alloc(slot_count, sizeof *seen->slots);
+    seen->slot_count = slot_count;
+    seen->count = 0;
+    for (size_t i = 0; i < old.slot_count; i++) {
+        if (old.slots[i].attempt == 0)
+            continue;
+        *find_slot(seen, &old.slots[i].key) = old.slots[i];
+        seen->count++;
+    }
+    free(old.slots);
+}
+
+// Empties an entry's slot and raises the watermark of its series.
+static void evict(struct seen *seen, struct seen_entry *entry)
+{
+    if (entry->attempt && entry->key.series)
+        seen_add_watermark(seen, entry->key.series, entry->key.due_ms);
+    entry->attempt = 0;
+}
+
+static int compare_series(const void *a, const void *b)
+{
+    const struct seen_watermark *left = a, *right = b;
+    if (left->series != right->series)
+        return left->series < right->series ? -1 : 1;
+    return left->due_ms < right->due_ms ? -1 : left->due_ms > right->due_ms;
+}
+
+// Finds the series with the most entries and stores its median due time. Returns false if the table holds
+// only manual runs.
+static bool find_largest_series(const struct seen *seen, struct seen_watermark *ret_median)
+{
+    AUTO_FREE struct seen_watermark *dues = base_alloc(seen->count + 1, sizeof *dues);
+    size_t count = 0, best = 0, first = 0;
+    for (size_t i = 0; i < seen->slot_count; i++)
+        if (seen->slots[i].attempt && seen->slots[i].key.series)
+            dues[count++] = (struct seen_watermark){seen->slots[i].key.series, seen->slots[i].key.due_ms};
+    qsort(dues, count, sizeof *dues, compare_series);
+    for (size_t i = 0; i < count; i++) {
+        if (dues[i].series != dues[first].series)
+            first = i;
+        if (i - first + 1 > best) {
+            best = i - first + 1;
+            *ret_median = dues[first + (i - first) / 2];
+        }
+    }
+    return count > 0;
+}
+
+size_t seen_count_since(const struct seen *seen, uint64_t series, int64_t after_ms)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < seen->slot_count; i++) {
+        const struct seen_entry *entry = &seen->slots[i];
+        count += entry->attempt && entry->key.series == series && entry->at_ms > after_ms;
+    }
+    return count;
+}
+
+bool seen_add(struct seen *seen, const struct seen_key *key, uint16_t attempt, int64_t at_ms)
+{
+    struct seen_watermark median;
+    assert(attempt > 0);
+    if (seen->count >= SEEN_COUNT_MAX && seen_attempt(seen, key) == 0) {
+        if (!find_largest_series(seen, &median))
+            return false;
+        for (size_t i = 0; i < seen->slot_count; i++)
+            if (seen->slots[i].key.series == median.series && seen->slots[i].key.due_ms <= median.due_ms)
+                evict(seen, &seen->slots[i]);
+        rebuild(seen, seen->slot_count);
+    }
+    if (seen->count * 4 >= seen->slot_count * 3)
+        rebuild(seen, MAX_OF(seen->slot_count * 2, (size_t)SLOT_COUNT_MIN));
+    struct seen_entry *entry = find_slot(seen, key);
+    if (entry->attempt == 0)
+        seen->count++;
+    *entry = (struct seen_entry){.key = *key, .at_ms = at_ms, .attempt = MAX_OF(attempt, entry->attempt)};
+    return true;
+}
+
+// Returns the start time of the oldest of the newest SEEN_COUNT_KEPT entries.
+static int64_t kept_since(const struct seen *seen)
+{
+    AUTO_FREE int64_t *times = base_alloc(seen->count + 1, sizeof *times);
+    size_t count = 0;
+    for (size_t i = 0; i < seen->slot_count; i++)
+        if (seen->slots[i].attempt)
+            times[count++] = seen->slots[i].at_ms;
+    qsort(times, count, sizeof *times, sorted_by_int64);
+    return times[count - SEEN_COUNT_KEPT];
+}
+
+void seen_forget_ahead(struct seen *seen, int64_t now_ms)
+{
+    for (size_t i = 0; i < seen->watermark_count; i++)
+        seen->watermarks[i].due_ms = MIN_OF(seen->watermarks[i].due_ms, now_ms);
+    for (size_t i = 0; i < seen->slot_count; i++)
+        if (seen->slots[i].key.series && seen->slots[i].key.due_ms > now_ms)
+            seen->slots[i].attempt = 0; // remove without raising the watermark
+    if (seen->slot_count)
+        rebuild(seen, seen->slot_count);
+}
+
+void seen_expire(struct seen *seen, int64_t now_ms)
+{
+    size_t kept = 0;
+    for (size_t i = 0; i < seen->watermark_count; i++)
+        if (seen->watermarks[i].due_ms > now_ms - SEEN_WATERMARK_AGE_MS)
+            seen->watermarks[kept++] = seen->watermarks[i];
+    seen->watermark_count = kept;
+    if (seen->count <= SEEN_COUNT_KEPT)
+        return;
+    int64_t since = MIN_OF(now_ms - SEEN_AGE_MS, kept_since(seen));
+    for (size_t i = 0; i < seen->slot_count; i++)
+        if (seen->slots[i].at_ms < since)
+            evict(seen, &seen->slots[i]);
+    rebuild(seen, seen->slot_count);
+}

@@ -1,0 +1,256 @@
+#include "node/runner/exec/run_limits.h"
+
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "node/os/process_log.h"
+#include "proto/reason/reason.h"
+
+enum {
+    CPU_PERIOD_US = 100000,
+    ROUND_COUNT_MAX = 8, // maximum scans for processes forked while others were being stopped
+    SIZE_TEXT_ROOM = 32,
+};
+
+void cage_open_shared(struct cage_shared *shared, int directory)
+{
+    const struct cgroup_tree *tree = &shared->tree;
+    cgroup_open(&shared->tree, directory);
+    if (tree->is_in_leaf)
+        warden_open(&shared->cleanup, tree);
+    notice_log(
+        EFFECT_INFO, "cgroups: %s; runs are frozen by %s; limits: memory by %s, processes by %s, cpu %s",
+        tree->kind, tree->own[0] ? "cgroup" : "SIGSTOP", tree->has_memory ? "cgroup" : "rlimit",
+        tree->has_pids ? "cgroup" : "rlimit (not for root)", tree->has_cpu ? "by cgroup" : "not enforced");
+}
+
+void cage_close_shared(struct cage_shared *shared)
+{
+    warden_close(&shared->cleanup);
+    cgroup_close(&shared->tree);
+}
+
+// --- limits ------------------------------------------------------------------
+
+// Returns the run's cgroup. If it has none, the path is empty: writes fail and reads return 0.
+static struct cgroup find_cgroup(const struct cage *cage, const struct cage_shared *shared)
+{
+    return cage->cgroup ? cgroup_get(&shared->tree, cage->cgroup) : (struct cgroup){""};
+}
+
+static void add_cgroup(struct cage *cage, struct cage_shared *shared)
+{
+    if (shared->tree.own[0])
+        warden_open(&shared->cleanup, &shared->tree);
+    cage->cgroup = cgroup_add(&shared->tree);
+}
+
+static enum cage_method limit_memory(const struct cgroup *cgroup, struct spawn_limits *limits, uint64_t bytes)
+{
+    if (!cgroup_write(cgroup, "memory.max", "%llu", (unsigned long long)bytes)) {
+        limits->data_bytes = bytes;
+        return CAGE_RLIMIT;
+    }
+    (void)cgroup_write(cgroup, "memory.swap.max", "0");
+    (void)cgroup_write(cgroup, "memory.oom.group", "1"); // an OOM kill must end all processes of the run
+    return CAGE_CGROUP;
+}
+
+static enum cage_method limit_cpu(const struct cgroup *cgroup, uint32_t milli)
+{
+    unsigned long long quota_us = (unsigned long long)milli * CPU_PERIOD_US / 1000;
+    return cgroup_write(cgroup, "cpu.max", "%llu %d", quota_us, CPU_PERIOD_US) ? CAGE_CGROUP
+                                                                               : CAGE_NOT_ENFORCED;
+}
+
+static enum cage_method limit_processes(const struct cgroup *cgroup, struct spawn_limits *limits,
+                                        uint32_t count, uid_t user)
+{
+    if (cgroup_write(cgroup, "pids.max", "%u", (unsigned)count))
+        return CAGE_CGROUP;
+    if (user == 0)
+        return CAGE_NOT_ENFORCED;
+    limits->task_count = descendants_count_tasks(user) + count; // RLIMIT_NPROC counts all tasks of the user
+    return CAGE_RLIMIT;
+}
+
+// Sets the cgroup's CPU weight from the job's nice value, because process niceness has no effect between
+// cgroups.
+static void set_cpu_weight(const struct cage *cage, const struct cgroup *cgroup)
+{
+    if (cage->nice)
+        (void)cgroup_write(cgroup, "cpu.weight.nice", "%u", (unsigned)cage->nice);
+}
+
+void cage_init(struct cage *cage, struct cage_shared *shared, const struct definition *definition, uid_t user,
+               struct spawn_limits *ret_limits)
+{
+    *ret_limits =
+        (struct spawn_limits){.nice = definition->nice,
+                              .ionice = definition->ionice,
+                              .cpus = definition->cpus,
+                              .may_gain = definition->privileges == DEFINITION_PRIVILEGES_GAIN,
+                              .keeps_background = definition->background == DEFINITION_BACKGROUND_KEEP};
+    *cage = (struct cage){.memory_limit_bytes = definition->memory_limit_bytes,
+                          .process_limit = definition->process_limit,
+                          .nice = definition->nice};
+    if (!definition->memory_limit_bytes && !definition->cpu_limit_milli && !definition->process_limit)
+        return;
+    add_cgroup(cage, shared);
+    ret_limits->cgroup = find_cgroup(cage, shared);
+    const struct cgroup *cgroup = &ret_limits->cgroup;
+    set_cpu_weight(cage, cgroup);
+    if (definition->memory_limit_bytes)
+        cage->memory = limit_memory(cgroup, ret_limits, definition->memory_limit_bytes);
+    if (definition->cpu_limit_milli)
+        cage->cpu = limit_cpu(cgroup, definition->cpu_limit_milli);
+    if (definition->process_limit)
+        cage->processes = limit_processes(cgroup, ret_limits, definition->process_limit, user);
+}
+
+// --- freezing ----------------------------------------------------------------
+
+static void signal_stopped(struct cage *cage, const struct cage_shared *shared, int signal)
+{
+    // Signal children first, so that a resumed parent never sees a stopped child.
+    for (size_t i = cage->stopped.count; i-- > 0;) {
+        descendants_signal(&cage->stopped.items[i], signal);
+        warden_track(&shared->cleanup, &cage->stopped.items[i], false);
+    }
+    free(cage->stopped.items);
+    cage->stopped = (struct descendants_list){0};
+}
+
+// Moves the run's processes into the frozen cgroup, and sends SIGSTOP to those that cannot be moved. Frozen
+// processes cannot fork, so the scan repeats until it finds no new one.
+static void freeze_processes(struct cage *cage, struct cage_shared *shared,
+                             const struct descendants_family *family, const struct cgroup *cgroup)
+{
+    struct descendants_list found = {0};
+    size_t done = 0;
+    for (int round = 0; round < ROUND_COUNT_MAX && descendants_find_more(family, &found); round++)
+        for (; done < found.count; done++) {
+            const struct descendants_process *process = &found.items[done];
+            if (cgroup_write(cgroup, "cgroup.procs", "%d", (int)process->pid))
+                continue;
+            warden_track(&shared->cleanup, process, true);
+            descendants_signal(process, SIGSTOP);
+            *APPEND(cage->stopped.items, cage->stopped.count, cage->stopped.capacity) = *process;
+        }
+    free(found.items);
+}
+
+static bool set_frozen(const struct cage *cage, const struct cage_shared *shared, bool is_frozen)
+{
+    const struct cgroup cgroup = find_cgroup(cage, shared);
+    return cgroup_write(&cgroup, "cgroup.freeze", "%d", is_frozen);
+}
+
+void cage_freeze(struct cage *cage, struct cage_shared *shared, const struct descendants_family *family)
+{
+    warden_open(&shared->cleanup, &shared->tree);
+    bool holds_all = cage->cgroup && !cage->has_outsiders;
+    if (!cage->cgroup)
+        add_cgroup(cage, shared);
+    bool has_freezer = set_frozen(cage, shared, true); // needs Linux 5.2 or later
+    if (has_freezer && holds_all)
+        return;
+    const struct cgroup cgroup = has_freezer ? cgroup_get(&shared->tree, cage->cgroup) : (struct cgroup){""};
+    set_cpu_weight(cage, &cgroup);
+    freeze_processes(cage, shared, family, &cgroup);
+    cage->has_outsiders = cage->stopped.count > 0;
+}
+
+void cage_thaw(struct cage *cage, struct cage_shared *shared)
+{
+    (void)set_frozen(cage, shared, false);
+    signal_stopped(cage, shared, SIGCONT);
+}
+
+void cage_kill(struct cage *cage, struct cage_shared *shared)
+{
+    signal_stopped(cage, shared, SIGKILL);
+    if (cage->cgroup) {
+        const struct cgroup cgroup = cgroup_get(&shared->tree, cage->cgroup);
+        cgroup_kill(&cgroup);
+    }
+}
+
+void cage_release(const struct cage *cage, const struct cage_shared *shared)
+{
+    if (cage->cgroup)
+        cgroup_release(&shared->tree, cage->cgroup);
+}
+
+void cage_deinit(struct cage *cage, struct cage_shared *shared)
+{
+    signal_stopped(cage, shared, SIGKILL);
+    if (cage->cgroup)
+        cgroup_remove(&shared->tree, cage->cgroup);
+    *cage = (struct cage){0};
+}
+
+// --- reporting ---
+
+static void print_size(uint64_t size_bytes, char out[SIZE_TEXT_ROOM])
+{
+    static const char *const UNITS[] = {"bytes", "kB", "MB", "GB"};
+    size_t unit = 0;
+    for (; unit + 1 < COUNT_OF(UNITS) && size_bytes % 1024 == 0; unit++)
+        size_bytes /= 1024;
+    snprintf(out, SIZE_TEXT_ROOM, "%llu %s", (unsigned long long)size_bytes, UNITS[unit]);
+}
+
+static void add_reason(struct frame *ended, const char *reason)
+{
+    size_t size = strlen(ended->reason);
+    reason_copy(ended->reason + size, sizeof ended->reason - size, reason);
+}
+
+// Merges the cgroup's usage counters into the result, keeping the larger values. The cgroup also counts
+// unreaped processes, but misses usage from before it was created.
+static void merge_usage(const struct cgroup *cgroup, struct frame *ended)
+{
+    uint64_t user_ms = cgroup_read(cgroup, "cpu.stat", "user_usec ") / 1000;
+    uint64_t system_ms = cgroup_read(cgroup, "cpu.stat", "system_usec ") / 1000;
+    uint64_t memory_bytes = cgroup_read(cgroup, "memory.peak", "");
+    uint64_t written_bytes = cgroup_read(cgroup, "io.stat", "wbytes=");
+    if (user_ms + system_ms > ended->user_ms + ended->system_ms) {
+        ended->user_ms = user_ms;
+        ended->system_ms = system_ms;
+    }
+    ended->memory_bytes = MAX_OF(ended->memory_bytes, memory_bytes);
+    ended->written_bytes = MAX_OF(ended->written_bytes, written_bytes);
+}
+
+static void explain_failure(const struct cage *cage, const struct cgroup *cgroup, struct frame *ended)
+{
+    char size[SIZE_TEXT_ROOM];
+    print_size(cage->memory_limit_bytes, size);
+    // Only the `oom` counter distinguishes the run's own limit from a system-wide memory shortage.
+    if (cage->memory == CAGE_CGROUP && cgroup_read(cgroup, "memory.events", "oom ") &&
+        cgroup_read(cgroup, "memory.events", "oom_kill "))
+        reason_copy(ended->reason, sizeof ended->reason, reason_make(REASON_MEMORY_LIMIT, size).packed);
+    if (cage->memory == CAGE_RLIMIT)
+        add_reason(ended, reason_make(REASON_MEMORY_RLIMIT, size).packed);
+    if (cage->processes == CAGE_CGROUP && cgroup_read(cgroup, "pids.events", "max "))
+        add_reason(ended, reason_make(REASON_PROCESS_LIMIT, cage->process_limit).packed);
+    if (cage->processes == CAGE_RLIMIT)
+        add_reason(ended, reason_make(REASON_PROCESS_RLIMIT, cage->process_limit).packed);
+}
+
+void cage_report(const struct cage *cage, const struct cage_shared *shared, struct frame *ended)
+{
+    if (!cage->cgroup && !cage->memory && !cage->cpu && !cage->processes)
+        return;
+    const struct cgroup cgroup = find_cgroup(cage, shared);
+    merge_usage(&cgroup, ended);
+    if (ended->status == LEDGER_FAILED)
+        explain_failure(cage, &cgroup, ended);
+    if (cage->cpu == CAGE_NOT_ENFORCED)
+        add_reason(ended, REASON_CONST(CPU_LIMIT_NOT_ENFORCED));
+    if (cage->processes == CAGE_NOT_ENFORCED)
+        add_reason(ended, REASON_CONST(PROCESS_LIMIT_NOT_ENFORCED));
+}

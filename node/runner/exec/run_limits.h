@@ -1,0 +1,57 @@
+// run_limits.h - resource limits, freezing and resource accounting for all processes of one run.
+//
+// A run without limits needs no setup. A run with limits starts in its own cgroup (cgroup.h); any other run
+// is moved into one when it is first frozen. Without cgroups, its processes are found through /proc
+// (descendants.h) and get SIGSTOP.
+//
+//     limit       with the cgroup controller           without it
+//     memory      memory.max, no swap; OOM kills all   RLIMIT_DATA, per process
+//     cpu         cpu.max                              not enforced
+//     processes   pids.max                             RLIMIT_NPROC, above the user's count; not for root
+//
+// A limit that was not enforced is noted in the reason of every result; an rlimit is noted only if the run
+// fails.
+#ifndef NODE_RUNNER_EXEC_RUN_LIMITS_H
+#define NODE_RUNNER_EXEC_RUN_LIMITS_H
+
+#include "node/runner/exec/spawn.h"
+#include "node/runner/exec/cleanup_process.h"
+#include "proto/record/definition.h"
+
+struct cage_shared { // state shared by all runs; a zeroed struct uses no cgroups
+    struct cgroup_tree tree;
+    struct warden cleanup;
+};
+
+enum cage_method { CAGE_NO_LIMIT, CAGE_CGROUP, CAGE_RLIMIT, CAGE_NOT_ENFORCED };
+
+struct cage {
+    uint64_t cgroup; // cgroup number, or 0 if none
+    enum cage_method memory, cpu, processes;
+    uint64_t memory_limit_bytes;
+    uint32_t process_limit, nice;
+    bool has_outsiders;              // some processes could not be moved into the cgroup
+    struct descendants_list stopped; // processes stopped with SIGSTOP
+};
+
+// Sets up cgroups and logs which mechanisms are available. `directory` is the agent's locked state directory.
+void cage_open_shared(struct cage_shared *shared, int directory);
+void cage_close_shared(struct cage_shared *shared); // kills all processes in run cgroups
+
+// Prepares the limits of a run that will start as `user`. `ret_limits` receives the limits that the child
+// must apply to itself.
+void cage_init(struct cage *cage, struct cage_shared *shared, const struct definition *definition, uid_t user,
+               struct spawn_limits *ret_limits);
+void cage_deinit(struct cage *cage, struct cage_shared *shared); // kills the run's known processes
+
+// Moves the run's processes out of its cgroup, so that they keep running without limits.
+void cage_release(const struct cage *cage, const struct cage_shared *shared);
+void cage_freeze(struct cage *cage, struct cage_shared *shared, const struct descendants_family *family);
+void cage_thaw(struct cage *cage, struct cage_shared *shared);
+void cage_kill(struct cage *cage, struct cage_shared *shared); // kills the run's known processes
+
+// Adds the cgroup's resource usage and any limit-related reasons to an ENDED frame whose status is already
+// set.
+void cage_report(const struct cage *cage, const struct cage_shared *shared, struct frame *ended);
+
+#endif

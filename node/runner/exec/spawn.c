@@ -1,0 +1,505 @@
+#include "node/runner/exec/spawn.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <pthread.h>
+#include <sched.h>
+#include <signal.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/prctl.h>
+#include <sys/resource.h>
+#include <sys/stat.h>
+#include <sys/syscall.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "node/os/file.h"
+#include "node/runner/exec/background.h"
+#include "proto/base/number_list.h"
+#include "proto/reason/reason.h"
+
+enum {
+    STACK_SIZE = 32 * 1024, // stack of the child until exec
+    FILE_COUNT = 1024,      // soft limit on a job's file descriptors
+    UNSHARE = 1 << 1,       // CLOSE_RANGE_UNSHARE, which some C libraries lack
+    IO_OF_PROCESS = 1,      // this and the next two are ioprio_set constants, which C libraries lack
+    IO_LOW = 2 << 13 | 7,
+    IO_IDLE = 3 << 13,
+};
+
+enum stage {
+    STAGE_SETUP,
+    STAGE_CGROUP,
+    STAGE_CPUS,
+    STAGE_USER,
+    STAGE_INPUT,
+    STAGE_HOME,
+    STAGE_DIRECTORY,
+    STAGE_EXEC,
+    STAGE_INTERPRETER, // the program exists but its interpreter does not
+    STAGE_DRY_RUN_DONE,
+};
+
+// State shared between parent and child: the child's inputs, and its progress and error. Lives on the
+// parent's stack.
+struct child_state {
+    const struct spawn_request *request;
+    int input, output, errors; // the child's descriptors; input is -1 for /dev/null
+    int cgroup;                // descriptor of cgroup.procs, or -1 if none
+    const char *home;
+    struct lifeline parent_death;
+    cpu_set_t cpus;
+    pid_t parent;
+    bool is_root;
+    enum stage stage;
+    bool has_failed;
+    int error;
+    char first_line[64]; // first line of a program whose interpreter is missing
+    struct flaw exec_problem;
+};
+
+// Disables the sanitizers, which do not know the stack that the child runs on.
+#define IN_CHILD __attribute__((no_sanitize("address", "undefined")))
+
+// Raw system calls are used because the libc wrappers would try to change the ids of every thread of the
+// parent, whose memory the child shares.
+#ifdef SYS_setresuid32
+enum { SET_GROUPS = SYS_setgroups32, SET_GROUP = SYS_setresgid32, SET_USER = SYS_setresuid32 };
+#else
+enum { SET_GROUPS = SYS_setgroups, SET_GROUP = SYS_setresgid, SET_USER = SYS_setresuid };
+#endif
+
+IN_CHILD static bool fail(struct child_state *child, enum stage stage)
+{
+    child->stage = stage;
+    child->error = errno;
+    child->has_failed = true;
+    return false;
+}
+
+IN_CHILD static bool enter_cgroup(struct child_state *child)
+{
+    return child->cgroup < 0 || syscall(SYS_write, child->cgroup, "0", 1) == 1 || fail(child, STAGE_CGROUP);
+}
+
+// Makes the child the target of the parent-death signal. Must precede the user switch, because the signal is
+// later sent with the credentials held now.
+IN_CHILD static bool arm_death_signal(struct child_state *child)
+{
+    const int *ends = child->parent_death.ends;
+    long self = syscall(SYS_getpid);
+    return !ends[0] ||
+           (syscall(SYS_fcntl, ends[0], F_SETOWN, self) == 0 &&
+            syscall(SYS_fcntl, ends[1], F_SETOWN, self) == 0) ||
+           fail(child, STAGE_SETUP);
+}
+
+// Sets the supplementary groups. EPERM is ignored for root, which may lack the capability in a container.
+IN_CHILD static bool set_groups(const struct account *account)
+{
+    return syscall(SET_GROUPS, account->group_count, account->groups) == 0 ||
+           (errno == EPERM && account->user == 0);
+}
+
+IN_CHILD static bool switch_user(struct child_state *child)
+{
+    const struct account *account = child->request->account;
+    if (child->is_root &&
+        (!set_groups(account) || syscall(SET_GROUP, account->group, account->group, account->group) != 0 ||
+         syscall(SET_USER, account->user, account->user, account->user) != 0))
+        return fail(child, STAGE_USER);
+    // Set the parent-death signal after the user switch, which would clear it.
+    if ((!child->parent_death.ends[0] && prctl(PR_SET_PDEATHSIG, SIGKILL, 0, 0, 0) != 0) ||
+        getppid() != child->parent)
+        return fail(child, STAGE_SETUP);
+    if (!child->request->limits.may_gain && prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) != 0)
+        return fail(child, STAGE_SETUP);
+    return true;
+}
+
+// Disables core dumps and lowers the descriptor limit. Call after closing the runner's descriptors, or later
+// opens could exceed the new limit.
+IN_CHILD static bool set_limits(struct child_state *child)
+{
+    struct rlimit limit;
+    if (getrlimit(RLIMIT_CORE, &limit) != 0)
+        return fail(child, STAGE_SETUP);
+    limit.rlim_cur = 0;
+    if (setrlimit(RLIMIT_CORE, &limit) != 0 || getrlimit(RLIMIT_NOFILE, &limit) != 0)
+        return fail(child, STAGE_SETUP);
+    if (limit.rlim_cur > FILE_COUNT)
+        limit.rlim_cur = FILE_COUNT;
+    if (setrlimit(RLIMIT_NOFILE, &limit) != 0)
+        return fail(child, STAGE_SETUP);
+    return true;
+}
+
+// Lowers both the soft and the hard limit to `max`, so that the command cannot raise it again. Does nothing
+// if `max` is 0.
+IN_CHILD static bool lower_limit(unsigned resource, uint64_t max)
+{
+    struct rlimit limit;
+    if (!max)
+        return true;
+    if (getrlimit(resource, &limit) != 0)
+        return false;
+    limit.rlim_max = limit.rlim_cur = max < limit.rlim_cur ? (rlim_t)max : limit.rlim_cur;
+    return setrlimit(resource, &limit) == 0;
+}
+
+IN_CHILD static bool set_own_limits(struct child_state *child)
+{
+    const struct spawn_limits *limits = &child->request->limits;
+    int nice = (int)limits->nice, io = limits->ionice == DEFINITION_IONICE_IDLE ? IO_IDLE : IO_LOW;
+    if (limits->cpus && sched_setaffinity(0, sizeof child->cpus, &child->cpus) != 0)
+        return fail(child, STAGE_CPUS);
+    if (!lower_limit(RLIMIT_LOCKS, limits->keeps_background ? BACKGROUND_MARK : 0) ||
+        !lower_limit(RLIMIT_DATA, limits->data_bytes) || !lower_limit(RLIMIT_NPROC, limits->task_count) ||
+        (limits->ionice && syscall(SYS_ioprio_set, IO_OF_PROCESS, 0, io) != 0) ||
+        (nice && getpriority(PRIO_PROCESS, 0) < nice && setpriority(PRIO_PROCESS, 0, nice) != 0))
+        return fail(child, STAGE_SETUP);
+    return true;
+}
+
+// Unshares the descriptor table from the runner, copying only descriptors up to the highest one that the
+// command needs. A full copy would slow down each start as more commands run.
+IN_CHILD static bool unshare_files(struct child_state *child)
+{
+    int last = child->input;
+    last = child->output > last ? child->output : last;
+    last = child->errors > last ? child->errors : last;
+    if (syscall(SYS_close_range, (unsigned)last + 1, ~0u, UNSHARE) != 0 && unshare(CLONE_FILES) != 0)
+        return fail(child, STAGE_SETUP);
+    return true;
+}
+
+IN_CHILD static bool open_files(struct child_state *child)
+{
+    if (dup2(child->output, STDOUT_FILENO) < 0 || dup2(child->errors, STDERR_FILENO) < 0)
+        return fail(child, STAGE_SETUP);
+    int input = child->input >= 0 ? child->input : open("/dev/null", O_RDONLY);
+    if (input < 0 || dup2(input, STDIN_FILENO) < 0)
+        return fail(child, STAGE_INPUT);
+    // All should be close-on-exec; this catches any that a library leaked
+    syscall(SYS_close_range, 3u, ~0u, 0u);
+    if (child->request->gets_own_program && open("/proc/self/exe", O_PATH) != 3)
+        return fail(child, STAGE_SETUP);
+    return true;
+}
+
+IN_CHILD static bool enter_directory(struct child_state *child)
+{
+    const char *directory = child->request->directory;
+    child->stage = STAGE_DIRECTORY;
+    if ((!directory || directory[0] != '/') && chdir(child->home) != 0)
+        return fail(child, STAGE_HOME);
+    if (directory && chdir(directory) != 0)
+        return fail(child, STAGE_DIRECTORY);
+    return true;
+}
+
+// Calls execve. On ENOENT or ENOEXEC, saves the first line of the file if it exists, because those errors can
+// mean a missing interpreter or a missing #! line.
+IN_CHILD static void try_program(struct child_state *child, const char *path)
+{
+    const struct spawn_request *request = child->request;
+    execve(path, request->argv, request->environment);
+    int error = errno;
+    int fd = error == ENOENT || error == ENOEXEC ? open(path, O_RDONLY | O_NONBLOCK) : -1;
+    if (fd >= 0) {
+        child->stage = STAGE_INTERPRETER;
+        if (read(fd, child->first_line, sizeof child->first_line - 1) < 0)
+            child->first_line[0] = '\0';
+        close(fd);
+    }
+    errno = error;
+}
+
+// Executes the program, searching PATH as a shell does. Reports EACCES rather than ENOENT if any candidate
+// exists but is not executable.
+IN_CHILD static void execute(struct child_state *child)
+{
+    const struct spawn_request *request = child->request;
+    char candidate[PATH_MAX];
+    bool is_denied = false;
+    size_t name_size = 0;
+    child->stage = STAGE_EXEC;
+    while (request->argv[0][name_size])
+        if (request->argv[0][name_size++] == '/') {
+            try_program(child, request->argv[0]);
+            return;
+        }
+    errno = ENOENT;
+    for (const char *folder = request->path; *folder;) {
+        size_t size = 0;
+        while (folder[size] && folder[size] != ':')
+            size++;
+        if (size && size + name_size + 2 <= sizeof candidate) {
+            for (size_t i = 0; i < size; i++)
+                candidate[i] = folder[i];
+            candidate[size] = '/';
+            for (size_t i = 0; i <= name_size; i++)
+                candidate[size + 1 + i] = request->argv[0][i];
+            try_program(child, candidate);
+            if (errno == EACCES)
+                is_denied = true;
+            else if (errno != ENOENT && errno != ENOTDIR)
+                return;
+        }
+        folder += folder[size] ? size + 1 : size;
+    }
+    errno = is_denied ? EACCES : ENOENT;
+}
+
+// Runs the executable check. Returns false for a dry run, which ends here.
+IN_CHILD static bool check_program(struct child_state *child)
+{
+    const struct spawn_request *request = child->request;
+    child->stage = STAGE_EXEC;
+    flaw_find(&request->subject, request->path, &child->exec_problem);
+    return !request->is_dry_run || fail(child, STAGE_DRY_RUN_DONE);
+}
+
+IN_CHILD static int child_main(void *argument)
+{
+    struct child_state *child = argument;
+    struct sigaction standard = {.sa_handler = SIG_DFL};
+    sigset_t none;
+    umask(022);
+    if (setsid() < 0)
+        fail(child, STAGE_SETUP);
+    else if (arm_death_signal(child) && enter_cgroup(child) && switch_user(child) && unshare_files(child) &&
+             open_files(child) && enter_directory(child) && set_limits(child) && set_own_limits(child) &&
+             check_program(child)) {
+        sigaction(SIGPIPE, &standard, NULL);
+        sigemptyset(&none);
+        sigprocmask(SIG_SETMASK, &none, NULL);
+        execute(child);
+        fail(child, child->stage);
+    }
+    _exit(127);
+}
+
+static void explain_interpreter(const struct child_state *child, struct reason *ret_reason)
+{
+    const char *command = child->request->argv[0], *line = child->first_line;
+    int length = (int)strcspn(line, "\r\n");
+    char interpreter[sizeof child->first_line];
+    snprintf(interpreter, sizeof interpreter, "%.*s", length, line);
+    if (child->error == ENOEXEC && strncmp(line, "\177ELF", 4) == 0)
+        *ret_reason = reason_make(REASON_EXEC_OTHER_PROCESSOR, command);
+    else if (child->error == ENOEXEC && strncmp(line, "#!", 2) != 0)
+        *ret_reason = reason_make(REASON_EXEC_NO_SHEBANG, command);
+    else if (child->error == ENOEXEC)
+        *ret_reason = reason_make(REASON_EXEC_EMPTY_SHEBANG, command);
+    else if (strncmp(line, "#!", 2) != 0)
+        *ret_reason = reason_make(REASON_EXEC_LOADER_MISSING, command);
+    else if (line[length] == '\r')
+        *ret_reason = reason_make(REASON_EXEC_CRLF, interpreter + 2, command);
+    else
+        *ret_reason = reason_make(REASON_EXEC_INTERPRETER_MISSING, interpreter + 2, command);
+}
+
+static void explain(const struct child_state *child, struct reason *ret_reason)
+{
+    const struct spawn_request *request = child->request;
+    const char *command = request->is_dry_run ? request->subject.program : request->argv[0];
+    const char *error = strerror(child->error);
+    const char *directory = request->directory ? request->directory : request->account->home;
+    if (!child->has_failed) {
+        if (child->stage == STAGE_DIRECTORY)
+            *ret_reason = reason_make(REASON_DIRECTORY_HANGS, directory);
+        else
+            *ret_reason = reason_make(REASON_COMMAND_HANGS, command);
+        return;
+    }
+    switch (child->stage) {
+    case STAGE_DRY_RUN_DONE:
+        ret_reason->packed[0] = '\0';
+        break;
+    case STAGE_INTERPRETER:
+        explain_interpreter(child, ret_reason);
+        break;
+    case STAGE_EXEC:
+        if (child->error == ENOENT || child->error == ENOTDIR)
+            *ret_reason = reason_make(REASON_EXEC_NOT_FOUND, command);
+        else if (child->error == EACCES || child->error == ENOEXEC)
+            *ret_reason = reason_make(REASON_EXEC_NOT_EXECUTABLE, command);
+        else
+            *ret_reason = reason_make(REASON_EXEC_ERROR, error, command);
+        break;
+    case STAGE_HOME:
+        *ret_reason = reason_make(REASON_HOME_ERROR, error, child->home);
+        break;
+    case STAGE_DIRECTORY:
+        *ret_reason = reason_make(REASON_DIRECTORY_ERROR, error, directory);
+        break;
+    case STAGE_CGROUP:
+        *ret_reason = reason_make(REASON_CGROUP_ERROR, error, request->limits.cgroup.path);
+        break;
+    case STAGE_CPUS:
+        *ret_reason = reason_make(REASON_CPUS_UNAVAILABLE, request->limits.cpus);
+        break;
+    case STAGE_USER:
+        *ret_reason = reason_make(REASON_USER_ERROR, error, request->account->name);
+        break;
+    case STAGE_INPUT:
+        *ret_reason = reason_make(REASON_STDIN_ERROR, error);
+        break;
+    default:
+        *ret_reason = reason_make(REASON_START_ERROR, error);
+    }
+}
+
+static struct reason explain_program(const struct child_state *child)
+{
+    const struct flaw_subject *subject = &child->request->subject;
+    bool is_relevant = child->request->is_dry_run ? flaw_is_fatal(subject, &child->exec_problem)
+                                                  : flaw_is_script_error(&child->exec_problem);
+    return is_relevant ? flaw_explain(subject, &child->exec_problem) : (struct reason){0};
+}
+
+// Prepares the CPU set and opens the cgroup in the parent, because the child may only make system calls.
+static bool prepare_limits(struct child_state *child)
+{
+    const struct spawn_limits *limits = &child->request->limits;
+    char path[CGROUP_PATH_ROOM + 16];
+    struct number_list cpus;
+    if (limits->cpus && number_list_parse(limits->cpus, NUMBER_LIST_MAX, &cpus))
+        for (unsigned cpu = 0; cpu <= NUMBER_LIST_MAX; cpu++)
+            if (number_list_has(&cpus, cpu))
+                CPU_SET(cpu, &child->cpus);
+    if (!limits->cgroup.path[0])
+        return true;
+    snprintf(path, sizeof path, "%s/cgroup.procs", limits->cgroup.path);
+    child->cgroup = open(path, O_WRONLY | O_CLOEXEC);
+    return child->cgroup >= 0 || fail(child, STAGE_CGROUP);
+}
+
+static pid_t clone_child(struct child_state *child, pid_t *ret_pid)
+{
+    _Alignas(16) char stack[STACK_SIZE];
+    sigset_t all, before;
+    sigfillset(&all);
+    pthread_sigmask(SIG_SETMASK, &all, &before);
+    const int flags = CLONE_VM | CLONE_VFORK | CLONE_PARENT_SETTID | SIGCHLD;
+    pid_t pid = clone(child_main, stack + sizeof stack, flags | CLONE_FILES, child, ret_pid);
+    if (pid < 0 && errno == EINVAL) // qemu user-mode emulation rejects CLONE_FILES here
+        pid = clone(child_main, stack + sizeof stack, flags, child, ret_pid);
+    int error = errno;
+    pthread_sigmask(SIG_SETMASK, &before, NULL);
+    errno = error;
+    return pid;
+}
+
+bool spawn_open_pipes(struct spawn_pipes *ret_pipes)
+{
+    struct spawn_pipes pipes = {0};
+    if (pipe2(pipes.output, O_CLOEXEC) != 0)
+        return false;
+    if (pipe2(pipes.errors, O_CLOEXEC) != 0) {
+        close(pipes.output[0]);
+        close(pipes.output[1]);
+        return false;
+    }
+    fcntl(pipes.output[0], F_SETFL, O_NONBLOCK);
+    fcntl(pipes.errors[0], F_SETFL, O_NONBLOCK);
+    *ret_pipes = pipes;
+    return true;
+}
+
+bool spawn_open_null(struct spawn_pipes *ret_pipes)
+{
+    int output = open("/dev/null", O_WRONLY | O_CLOEXEC);
+    int errors = output < 0 ? -1 : fcntl(output, F_DUPFD_CLOEXEC, 0);
+    if (errors >= 0)
+        *ret_pipes = (struct spawn_pipes){.output = {-1, output}, .errors = {-1, errors}};
+    else if (output >= 0)
+        close(output);
+    return errors >= 0;
+}
+
+void spawn_close_writers(const struct spawn_pipes *pipes)
+{
+    close(pipes->output[1]);
+    close(pipes->errors[1]);
+}
+
+bool spawn_exec(const struct spawn_request *request, const struct spawn_pipes *pipes, pid_t *ret_pid,
+                struct spawn_diagnosis *ret_result)
+{
+    struct child_state child = {.request = request,
+                                .input = request->input ? request->input : -1,
+                                .cgroup = -1,
+                                .home = account_work_dir(request->account),
+                                .output = pipes->output[1],
+                                .errors = pipes->errors[1],
+                                .parent_death = pipes->parent_death,
+                                .parent = getpid(),
+                                .is_root = geteuid() == 0};
+    pid_t pid = -1;
+    if (prepare_limits(&child) && (!request->standard_input.size ||
+                                   (child.input = file_open_memfd(request->standard_input, false)) >= 0))
+        pid = clone_child(&child, ret_pid);
+    if (pid < 0 && !child.has_failed)
+        fail(&child, STAGE_SETUP);
+    if (child.cgroup >= 0)
+        close(child.cgroup);
+    if (child.input >= 0 && !request->input)
+        close(child.input);
+    if (child.has_failed && pid > 0) {
+        __atomic_store_n(ret_pid, 0, __ATOMIC_RELEASE); // the pid can be reused once it is reaped
+        while (waitpid(pid, NULL, 0) < 0 && errno == EINTR)
+            continue;
+    }
+    explain(&child, &ret_result->reason);
+    ret_result->exec_problem = explain_program(&child);
+    return !child.has_failed;
+}
+
+bool spawn_start(const struct spawn_request *request, struct spawn_process *ret_process,
+                 struct reason *ret_reason)
+{
+    struct spawn_pipes pipes;
+    struct spawn_diagnosis result;
+    pid_t pid = 0;
+    if (!spawn_open_pipes(&pipes)) {
+        *ret_reason = reason_make(REASON_START_ERROR, strerror(errno));
+        return false;
+    }
+    bool is_started = spawn_exec(request, &pipes, &pid, &result);
+    spawn_close_writers(&pipes);
+    if (is_started) {
+        *ret_process = (struct spawn_process){pid, pipes.output[0], pipes.errors[0]};
+        return true;
+    }
+    *ret_reason = result.reason;
+    close(pipes.output[0]);
+    close(pipes.errors[0]);
+    return false;
+}
+
+static void open_standard_files(void)
+{
+    int fd;
+    do
+        fd = open("/dev/null", O_RDWR);
+    while (fd >= 0 && fd <= STDERR_FILENO);
+    if (fd >= 0)
+        close(fd);
+}
+
+void spawn_prepare(void)
+{
+    struct rlimit limit;
+    open_standard_files();
+    for (int number = 1; number < NSIG; number++)
+        signal(number, SIG_DFL);
+    signal(SIGPIPE, SIG_IGN);
+    if (getrlimit(RLIMIT_NOFILE, &limit) == 0) {
+        limit.rlim_cur = limit.rlim_max;
+        setrlimit(RLIMIT_NOFILE, &limit);
+    }
+}

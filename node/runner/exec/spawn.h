@@ -1,0 +1,92 @@
+// spawn.h - spawns a job's command: sets up user, working directory, environment and pipes, then calls exec.
+//
+// The child shares our memory until exec (clone with CLONE_VM and CLONE_VFORK). The cost of a start is
+// therefore independent of the runner's size, and exec errors are returned through that memory. Between clone
+// and exec the child makes only system calls, in this order: session, cgroup, user and groups, parent-death
+// signal, no_new_privs; then, with the job's permissions, the standard files; then closing all other
+// descriptors (most are never copied), so that a hung child holds none of ours; then the working directory,
+// and finally the limits. Signals are blocked meanwhile; the command starts with them unblocked and at their
+// defaults.
+//
+// The calling thread blocks until exec, which can hang on a slow file system. Commands on arbitrary paths are
+// therefore started by spawn threads (spawn_pool.h).
+//
+// The command leads its own session and process group, dies with the runner (parent_death.h), gains no privileges
+// from setuid programs unless the job allows it, dumps no core, and has a soft limit of 1,024 descriptors.
+#ifndef NODE_RUNNER_EXEC_SPAWN_H
+#define NODE_RUNNER_EXEC_SPAWN_H
+
+#include "node/runner/exec/account.h"
+#include "node/runner/exec/cgroup.h"
+#include "node/runner/exec/exec_check.h"
+#include "node/runner/exec/parent_death.h"
+#include "proto/record/definition_options.h"
+#include "proto/local/runner_frame.h"
+#include "proto/reason/reason.h"
+
+#define SPAWN_OWN_PROGRAM "/proc/self/fd/3"
+
+struct spawn_limits {     // a zero field means no limit
+    struct cgroup cgroup; // cgroup to start in
+    uint64_t data_bytes;  // RLIMIT_DATA
+    uint64_t task_count;  // RLIMIT_NPROC
+    uint32_t nice;        // minimum nice value
+    enum definition_ionice ionice;
+    bool may_gain;         // may gain privileges; no_new_privs is not set
+    bool keeps_background; // set the marker of background.h
+    const char *cpus;      // CPU affinity as a list (proto/base/number_list.h); absent CPUs are ignored
+};
+
+struct spawn_request {
+    char *const *argv;             // NULL-terminated; argv[0] without a slash is searched in `path`
+    char *const *environment;      // NULL-terminated
+    const char *path;              // directories separated by ':'
+    const struct account *account; // user to switch to; must be our own unless we are root
+    const char *directory;         // working directory, relative to the home; NULL for the home itself
+    struct bytes standard_input;   // data for stdin; if empty, stdin is /dev/null
+    int input;                     // spawn_start only: borrowed descriptor to use as stdin, or 0
+    bool gets_own_program;         // pass our own executable to the command as SPAWN_OWN_PROGRAM
+    struct spawn_limits limits;
+    struct flaw_subject subject; // program that the child checks just before exec; zeroed for none
+    bool is_dry_run;             // dry run: exit after that check instead of calling exec
+};
+
+struct spawn_diagnosis {
+    // Why the start failed, such as "exec: not found: X", or empty after a successful dry run. After a
+    // successful start, what the child was last waiting for, in case it was killed before exec.
+    struct reason reason;
+    struct reason exec_problem; // problem found by the executable check, or empty
+};
+
+struct spawn_pipes { // each pipe is {non-blocking read end, write end}, close-on-exec
+    int output[2];
+    int errors[2];
+    struct lifeline parent_death; // borrowed; if zeroed, the command dies with the spawning thread
+};
+
+struct spawn_process {
+    pid_t pid;
+    int output; // non-blocking, close-on-exec read ends; the caller closes them
+    int errors;
+};
+
+bool spawn_open_pipes(struct spawn_pipes *ret_pipes) WARN_UNUSED; // returns false and sets errno on failure
+bool spawn_open_null(struct spawn_pipes *ret_pipes)
+    WARN_UNUSED; // like spawn_open_pipes, but output goes to /dev/null
+void spawn_close_writers(const struct spawn_pipes *pipes);
+
+// Starts the command with the pipes' write ends as its output. Sets `ret_pid` as soon as the process exists,
+// so that another thread can kill it if it hangs. Returns false if the command did not start.
+bool spawn_exec(const struct spawn_request *request, const struct spawn_pipes *pipes, pid_t *ret_pid,
+                struct spawn_diagnosis *ret_result) WARN_UNUSED;
+
+// Opens pipes and starts the command, blocking until exec. On failure returns false and leaves no descriptors
+// open.
+bool spawn_start(const struct spawn_request *request, struct spawn_process *ret_process,
+                 struct reason *ret_reason) WARN_UNUSED;
+
+// Call once at startup. Ensures that descriptors 0-2 are open, resets signals to their defaults, ignores
+// SIGPIPE, and raises the descriptor limit to its maximum.
+void spawn_prepare(void);
+
+#endif

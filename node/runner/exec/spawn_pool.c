@@ -1,0 +1,380 @@
+#include "node/runner/exec/spawn_pool.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/eventfd.h>
+#include <unistd.h>
+
+#include "node/os/clock.h"
+#include "node/os/worker.h"
+#include "proto/reason/reason.h"
+
+enum { STACK_SIZE = 512 * 1024 }; // mostly untouched; the sanitizers need this much
+
+struct starters_item {
+    struct starters *pool;
+    struct starters_item *next;
+    struct arena arena;           // holds the copied request
+    struct spawn_request request; // deep copy of the caller's request
+    struct account account;
+    struct spawn_pipes pipes;
+    bool is_cancelled;
+    bool is_awaited; // signal `ready` when this start finishes
+    pid_t pid;       // 0 until the process exists; the kernel writes it while other threads read it
+    struct starters_result done;
+};
+
+struct starters_list {
+    struct starters_item *first, **end;
+};
+
+struct starters {
+    struct worker worker; // its mutex guards the members below
+    struct starters_list waiting, busy, done;
+    size_t waiting_count, idle_count;
+    uint64_t progress_ms;       // when a thread last picked up a request or was created
+    int null;                   // /dev/null; also duplicated onto unused `low` descriptors to reserve them
+    int low[STARTERS_COUNT][2]; // owned; low descriptor numbers reserved for each initial thread's pipes
+    size_t low_count;           // number of `low` pairs not yet assigned to a thread
+    bool is_closing;
+    bool is_ready; // the `ready` eventfd has been signaled
+    int ready;
+};
+
+// --- lists -------------------------------------------------------------------
+
+static void init_list(struct starters_list *list)
+{
+    list->first = NULL;
+    list->end = &list->first;
+}
+
+static void add_last(struct starters_list *list, struct starters_item *item)
+{
+    item->next = NULL;
+    *list->end = item;
+    list->end = &item->next;
+}
+
+static void remove_item(struct starters_list *list, const struct starters_item *item)
+{
+    struct starters_item **link = &list->first;
+    while (*link != item)
+        link = &(*link)->next;
+    *link = item->next;
+    if (!*link)
+        list->end = link;
+}
+
+// --- threads -----------------------------------------------------------------
+
+static void start_command(struct starters_item *item)
+{
+    struct starters_result *done = &item->done;
+    struct spawn_diagnosis result;
+    done->is_started = spawn_exec(&item->request, &item->pipes, &item->pid, &result);
+    done->reason = result.reason;
+    done->exec_problem = result.exec_problem;
+    done->pid = done->is_started ? item->pid : 0;
+}
+
+// Moves the pipes' write ends to the reserved low descriptors, because the child copies every descriptor up
+// to the highest it needs (spawn.c) and thousands may be open. Does nothing if `low` is NULL.
+static void lower_pipes(struct spawn_pipes *pipes, const int *low)
+{
+    if (!low || dup3(pipes->output[1], low[0], O_CLOEXEC) < 0 ||
+        dup3(pipes->errors[1], low[1], O_CLOEXEC) < 0)
+        return;
+    spawn_close_writers(pipes);
+    pipes->output[1] = low[0];
+    pipes->errors[1] = low[1];
+}
+
+// Closes the write ends, and reserves the low descriptors again with /dev/null.
+static void release_pipes(const struct starters *starters, const struct spawn_pipes *pipes, const int *low)
+{
+    if (!low || pipes->output[1] != low[0])
+        spawn_close_writers(pipes);
+    for (int i = 0; low && i < 2; i++)
+        (void)dup3(starters->null, low[i], O_CLOEXEC);
+}
+
+// Makes the `ready` descriptor readable. The mutex must be locked.
+static void signal_ready(struct starters *starters)
+{
+    const uint64_t one = 1;
+    if (!starters->is_ready)
+        (void)!write(starters->ready, &one, sizeof one);
+    starters->is_ready = true;
+}
+
+static void *spawn_thread(void *argument)
+{
+    struct starters *starters = argument;
+    pthread_mutex_lock(&starters->worker.mutex);
+    const int *low = starters->low_count ? starters->low[--starters->low_count] : NULL;
+    for (;;) {
+        starters->idle_count++;
+        while (!starters->waiting.first && !starters->is_closing)
+            pthread_cond_wait(&starters->worker.change, &starters->worker.mutex);
+        starters->idle_count--;
+        if (starters->is_closing)
+            break;
+        struct starters_item *item = starters->waiting.first;
+        remove_item(&starters->waiting, item);
+        starters->waiting_count--;
+        add_last(&starters->busy, item);
+        starters->progress_ms = clock_now_ms();
+        bool is_wanted = !item->is_cancelled;
+        pthread_mutex_unlock(&starters->worker.mutex);
+        lower_pipes(&item->pipes, low);
+        if (is_wanted)
+            start_command(item);
+        else
+            item->done.reason = reason_make(REASON_STOPPED_BEFORE_START);
+        release_pipes(starters, &item->pipes, low);
+        pthread_mutex_lock(&starters->worker.mutex);
+        remove_item(&starters->busy, item);
+        add_last(&starters->done, item);
+        if (item->is_awaited || !item->done.is_started)
+            signal_ready(starters);
+    }
+    pthread_cond_broadcast(&starters->worker.change);
+    (void)worker_release(&starters->worker); // never the last reference: see starters_close
+    return NULL;
+}
+
+// Returns the number of threads. The mutex must be locked, here and in add_thread.
+static size_t thread_count(const struct starters *starters)
+{
+    return starters->worker.reference_count - 1;
+}
+
+static int add_thread(struct starters *starters)
+{
+    starters->progress_ms = clock_now_ms();
+    return worker_start(&starters->worker, spawn_thread, starters, STACK_SIZE);
+}
+
+static int open_low(struct starters *starters)
+{
+    starters->null = open("/dev/null", O_RDWR | O_CLOEXEC);
+    for (; starters->null >= 0 && starters->low_count < STARTERS_COUNT; starters->low_count++)
+        for (int i = 0; i < 2; i++)
+            if ((starters->low[starters->low_count][i] = fcntl(starters->null, F_DUPFD_CLOEXEC, 0)) < 0)
+                return -1;
+    return starters->null;
+}
+
+static void close_low(const struct starters *starters)
+{
+    for (size_t i = 0; i < STARTERS_COUNT; i++)
+        for (int k = 0; k < 2; k++)
+            if (starters->low[i][k] > 0)
+                close(starters->low[i][k]);
+    if (starters->null >= 0)
+        close(starters->null);
+}
+
+struct starters *starters_open(void)
+{
+    struct starters *starters = base_alloc(1, sizeof *starters);
+    init_list(&starters->waiting);
+    init_list(&starters->busy);
+    init_list(&starters->done);
+    worker_init(&starters->worker);
+    starters->null = -1;
+    starters->ready = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+    int error = starters->ready < 0 || open_low(starters) < 0 ? errno : add_thread(starters);
+    if (!error)
+        return starters;
+    close_low(starters);
+    if (starters->ready >= 0)
+        close(starters->ready);
+    free(starters);
+    errno = error;
+    return NULL;
+}
+
+static void free_items(struct starters_list *list)
+{
+    while (list->first) {
+        struct starters_item *item = list->first;
+        list->first = item->next;
+        arena_deinit(&item->arena);
+        free(item);
+    }
+}
+
+void starters_close(struct starters *starters)
+{
+    if (!starters)
+        return;
+    pthread_mutex_lock(&starters->worker.mutex);
+    starters->is_closing = true;
+    pthread_cond_broadcast(&starters->worker.change);
+    while (thread_count(starters) && !starters->busy.first)
+        pthread_cond_wait(&starters->worker.change, &starters->worker.mutex);
+    // A thread is blocked on a file system; leak the state, since the process is exiting
+    if (thread_count(starters)) {
+        pthread_mutex_unlock(&starters->worker.mutex);
+        return;
+    }
+    (void)worker_release(&starters->worker);
+    free_items(&starters->waiting);
+    free_items(&starters->done);
+    close_low(starters);
+    close(starters->ready);
+    free(starters);
+}
+
+int starters_ready(const struct starters *starters)
+{
+    return starters->ready;
+}
+
+// --- calls from the runner ---
+
+static char *const *copy_list(struct arena *arena, char *const *list)
+{
+    size_t count = 0;
+    while (list[count])
+        count++;
+    const char **copy = arena_alloc(arena, count + 1, sizeof *copy);
+    for (size_t i = 0; i < count; i++)
+        copy[i] = arena_text(arena, bytes_of_text(list[i]));
+    return (char *const *)(uintptr_t)copy; // exec does not modify the strings
+}
+
+static void copy_request(struct starters_item *item, const struct spawn_request *request)
+{
+    struct arena *arena = &item->arena;
+    const struct account *account = request->account;
+    struct bytes input = request->standard_input;
+    arena->ceiling = SIZE_MAX;
+    item->account = *account;
+    item->account.groups = arena_alloc(arena, account->group_count + 1, sizeof *account->groups);
+    if (account->group_count) // a user without a passwd entry has no groups
+        memcpy(item->account.groups, account->groups, account->group_count * sizeof *account->groups);
+    item->request = (struct spawn_request){
+        .argv = copy_list(arena, request->argv),
+        .environment = copy_list(arena, request->environment),
+        .path = arena_text(arena, bytes_of_text(request->path)),
+        .account = &item->account,
+        .directory = request->directory ? arena_text(arena, bytes_of_text(request->directory)) : NULL,
+        .limits = request->limits,
+        .subject = request->subject,
+        .is_dry_run = request->is_dry_run,
+        .gets_own_program = request->gets_own_program};
+    if (request->limits.cpus)
+        item->request.limits.cpus = arena_text(arena, bytes_of_text(request->limits.cpus));
+    if (input.size) {
+        uint8_t *copy = arena_alloc(arena, input.size, 1);
+        memcpy(copy, input.data, input.size);
+        item->request.standard_input = bytes_of(copy, input.size);
+    }
+}
+
+struct starters_item *starters_add(struct starters *starters, const struct run_id *run,
+                                   const struct spawn_request *request, const struct spawn_pipes *pipes)
+{
+    struct starters_item *item = base_alloc(1, sizeof *item);
+    copy_request(item, request);
+    item->pipes = *pipes;
+    item->done.run = *run;
+    item->pool = starters;
+    pthread_mutex_lock(&starters->worker.mutex);
+    add_last(&starters->waiting, item);
+    if (++starters->waiting_count > starters->idle_count && thread_count(starters) < STARTERS_COUNT)
+        (void)add_thread(starters); // on failure the existing threads handle the request
+    pthread_cond_signal(&starters->worker.change);
+    pthread_mutex_unlock(&starters->worker.mutex);
+    return item;
+}
+
+bool starters_pop(struct starters *starters, struct starters_result *ret_done)
+{
+    uint64_t count;
+    pthread_mutex_lock(&starters->worker.mutex);
+    struct starters_item *item = starters->done.first;
+    if (item)
+        remove_item(&starters->done, item);
+    else if (starters->is_ready)
+        starters->is_ready = read(starters->ready, &count, sizeof count) < 0;
+    pthread_mutex_unlock(&starters->worker.mutex);
+    if (!item)
+        return false;
+    *ret_done = item->done;
+    arena_deinit(&item->arena);
+    free(item);
+    return true;
+}
+
+static pid_t pid_of(const struct starters_item *item)
+{
+    return __atomic_load_n(&item->pid, __ATOMIC_ACQUIRE);
+}
+
+void starters_cancel(struct starters_item *item)
+{
+    struct starters *starters = item->pool;
+    pthread_mutex_lock(&starters->worker.mutex);
+    item->is_cancelled = true;
+    // The pid is still valid: the child is reaped only after its item is popped, or by its own thread after
+    // clearing the pid.
+    if (pid_of(item) > 0)
+        kill(pid_of(item), SIGKILL);
+    pthread_mutex_unlock(&starters->worker.mutex);
+}
+
+void starters_await(struct starters_item *item)
+{
+    struct starters *starters = item->pool;
+    pthread_mutex_lock(&starters->worker.mutex);
+    item->is_awaited = true;
+    if (starters->done.first) // the item may already have finished
+        signal_ready(starters);
+    pthread_mutex_unlock(&starters->worker.mutex);
+}
+
+static struct starters_item *find(const struct starters_list *list, pid_t pid)
+{
+    struct starters_item *item = list->first;
+    while (item && pid_of(item) != pid)
+        item = item->next;
+    return item;
+}
+
+bool starters_has(struct starters *starters, pid_t pid)
+{
+    pthread_mutex_lock(&starters->worker.mutex);
+    struct starters_item *item = find(&starters->busy, pid);
+    bool is_done = !item && find(&starters->done, pid);
+    if (item)
+        item->is_awaited = true;
+    if (is_done)
+        signal_ready(starters);
+    pthread_mutex_unlock(&starters->worker.mutex);
+    return item || is_done;
+}
+
+void starters_tick(struct starters *starters, uint64_t now_ms)
+{
+    if (now_ms < starters_deadline_ms(starters))
+        return;
+    pthread_mutex_lock(&starters->worker.mutex);
+    (void)add_thread(starters); // on failure, retried after STARTERS_STUCK_MS
+    pthread_mutex_unlock(&starters->worker.mutex);
+}
+
+uint64_t starters_deadline_ms(struct starters *starters)
+{
+    pthread_mutex_lock(&starters->worker.mutex);
+    bool is_stuck = starters->waiting.first && !starters->idle_count;
+    uint64_t deadline_ms = is_stuck ? starters->progress_ms + STARTERS_STUCK_MS : UINT64_MAX;
+    pthread_mutex_unlock(&starters->worker.mutex);
+    return deadline_ms;
+}

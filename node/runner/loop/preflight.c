@@ -1,0 +1,85 @@
+#include "node/runner/loop/preflight.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "node/os/clock.h"
+#include "proto/reason/reason.h"
+
+static void send_reply(struct looks *looks, const struct frame_preflight *query, const struct reason *found)
+{
+    struct frame frame = {.kind = FRAME_PREFLIGHT, .preflight = *query};
+    reason_copy(frame.reason, sizeof frame.reason, found->packed);
+    child_send(looks->child, &frame);
+}
+
+static struct looks_item *find_free_slot(struct looks *looks)
+{
+    for (size_t i = 0; looks->started_count < LOOKS_PER_BEAT_MAX && i < LOOKS_COUNT_MAX; i++)
+        if (!looks->items[i].starting)
+            return &looks->items[i];
+    return NULL;
+}
+
+// Starts a dry run of the job's command. Returns false if no slot or descriptor is available.
+static bool start_dry_run(struct looks *looks, const struct check *check, const struct frame_preflight *query)
+{
+    struct looks_item *item = find_free_slot(looks);
+    char *const empty[] = {NULL};
+    struct spawn_request request = {.argv = empty,
+                                    .environment = empty,
+                                    .path = flaw_search_path(&check->definition),
+                                    .account = &check->user,
+                                    .directory = check->definition.directory,
+                                    .subject = flaw_subject_of(&check->definition, check->self->name),
+                                    .is_dry_run = true};
+    struct spawn_pipes pipes;
+    if (!item || !spawn_open_null(&pipes))
+        return false;
+    request.subject.is_as_user = true;
+    *item = (struct looks_item){.query = *query, .until_ms = clock_now_ms() + LOOKS_LIMIT_MS};
+    memcpy(item->node, request.subject.node, sizeof item->node);
+    clock_entropy(item->id.b, sizeof item->id.b);
+    item->starting = starters_add(looks->spawn_pool, &item->id, &request, &pipes);
+    looks->started_count++;
+    return true;
+}
+
+void looks_start(struct looks *looks, const struct check_context *context,
+                 const struct frame_preflight *query, bool is_stopping)
+{
+    struct check check;
+    struct reason found = {0};
+    const struct frame_start start = {.definition = query->definition, .cause = FRAME_MANUAL, .attempt = 1};
+    int outcome = check_eligibility(&check, context, &start);
+    if (outcome == CHECK_DENIED && check.self)
+        found = reason_make(REASON_PREFLIGHT_DENIED, check.self->name, check.reason.packed);
+    else if (outcome == 0 && check.user_error == REASON_USER_UNKNOWN)
+        found = reason_make(REASON_PREFLIGHT_USER_UNKNOWN, check.user.name, check.self->name);
+    if (outcome != 0 || check.user_error || is_stopping || !start_dry_run(looks, &check, query))
+        send_reply(looks, query, &found);
+    check_deinit(&check);
+}
+
+bool looks_finish(struct looks *looks, const struct starters_result *done)
+{
+    for (struct looks_item *item = looks->items; item < looks->items + LOOKS_COUNT_MAX; item++) {
+        if (!item->starting || !run_id_equal(&item->id, &done->run))
+            continue;
+        struct reason found = done->exec_problem;
+        if (done->reason.packed[0])
+            found = reason_make(REASON_PREFLIGHT_FAILED, item->node, done->reason.packed);
+        item->starting = NULL;
+        send_reply(looks, &item->query, &found);
+        return true;
+    }
+    return false;
+}
+
+void looks_tick(struct looks *looks, uint64_t now_ms)
+{
+    looks->started_count = 0;
+    for (size_t i = 0; i < LOOKS_COUNT_MAX; i++)
+        if (looks->items[i].starting && now_ms >= looks->items[i].until_ms)
+            starters_cancel(looks->items[i].starting);
+}

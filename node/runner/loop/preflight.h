@@ -1,0 +1,44 @@
+// preflight.h - preflight checks: reports what would prevent a newly defined job from starting on this node.
+//
+//     FRAME_PREFLIGHT --> is the job authorized here? --> dry run (exec/spawn.h) --> FRAME_PREFLIGHT
+//
+// Any node can request a check, so a request names only a definition, which must be operator-signed, current
+// and targeted at this node. Files are examined with the permissions of the job's user and nothing is
+// executed, so the reply reveals no more than the first run would. Requests over the rate limit get an empty
+// reply.
+#ifndef NODE_RUNNER_LOOP_PREFLIGHT_H
+#define NODE_RUNNER_LOOP_PREFLIGHT_H
+
+#include "node/runner/authorize/check.h"
+#include "node/runner/exec/spawn_pool.h"
+#include "node/runner/sandbox/network_child.h"
+
+enum {
+    LOOKS_COUNT_MAX = 4,      // concurrent checks
+    LOOKS_PER_BEAT_MAX = 100, // checks started per heartbeat
+    LOOKS_LIMIT_MS = 2000,    // timeout; the requester waits no longer
+};
+
+struct looks_item {
+    struct starters_item *starting; // borrowed; the pending dry run, or NULL if the slot is free
+    struct run_id id;               // random id that belongs to no real run
+    struct frame_preflight query;
+    char node[NAME_ROOM];
+    uint64_t until_ms; // monotonic deadline
+};
+
+struct looks {                   // set the two pointers and zero the rest
+    struct child *child;         // borrowed; receives the replies
+    struct starters *spawn_pool; // borrowed
+    struct looks_item items[LOOKS_COUNT_MAX];
+    unsigned started_count; // checks started since the last heartbeat
+};
+
+// Starts a preflight check. Replies at once if the job is denied, no slot is free or the runner is stopping.
+void looks_start(struct looks *looks, const struct check_context *context,
+                 const struct frame_preflight *query, bool is_stopping);
+// Sends the reply; false if `done` is not a preflight check
+bool looks_finish(struct looks *looks, const struct starters_result *done);
+void looks_tick(struct looks *looks, uint64_t now_ms); // call on each heartbeat
+
+#endif

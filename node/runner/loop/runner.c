@@ -1,0 +1,525 @@
+#include "node/runner/loop/runner.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <poll.h>
+#include <signal.h>
+#include <sodium.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/signalfd.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include "node/os/clock.h"
+#include "node/os/file.h"
+#include "node/os/memory.h"
+#include "node/os/process_log.h"
+#include "node/runner/exec/descendants.h"
+#include "node/runner/exec/spawn.h"
+#include "node/runner/loop/runner_state.h"
+#include "node/runner/trust/fleet_pin.h"
+#include "node/os/reserve_file.h"
+#include "proto/reason/reason.h"
+
+// --- starting ----------------------------------------------------------------
+
+static bool read_boot_id(uint8_t out[16])
+{
+    char text[64], digits[2 * 16 + 1];
+    size_t count = 0;
+    file_read_text(AT_FDCWD, "/proc/sys/kernel/random/boot_id", 0, text, sizeof text);
+    for (size_t i = 0; text[i] && count < sizeof digits - 1; i++)
+        if (text[i] != '-' && text[i] != '\n')
+            digits[count++] = text[i];
+    digits[count] = '\0';
+    return hex_decode(digits, out, 16);
+}
+
+static int open_signals(void)
+{
+    sigset_t set;
+    sigemptyset(&set);
+    sigaddset(&set, SIGCHLD);
+    sigaddset(&set, SIGTERM);
+    sigaddset(&set, SIGINT);
+    sigaddset(&set, SIGHUP);
+    sigaddset(&set, SIGUSR1);
+    sigprocmask(SIG_SETMASK, &set, NULL);
+    return signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK);
+}
+
+static int fail(const char *what, const char *why)
+{
+    notice_log(EFFECT_ERROR, "%s: %s", what, why);
+    return 1;
+}
+
+static int open_directory(struct runner *runner)
+{
+    int outcome = agent_dir_open(&runner->dir, runner->options->directory);
+    if (outcome != 0) {
+        notice_log(EFFECT_ERROR, "%s", runner->dir.why);
+        return outcome == AGENT_DIR_ABSENT ? RUNNER_NO_AGENT : 1;
+    }
+    if (agent_dir_has_left(&runner->dir)) {
+        notice_log(EFFECT_ERROR,
+                   "the node in %s has left its fleet: erase it with katydid leave --erase --dir %s, then "
+                   "join again",
+                   runner->dir.path, runner->dir.path);
+        return 1;
+    }
+    // Cancel a leave request that a crashed agent did not finish
+    agent_dir_cancel_leave(runner->options->directory);
+    return 0;
+}
+
+static int open_state(struct runner *runner)
+{
+    struct reason reason;
+    if (!evidence_open(&runner->verified, runner->dir.runner, &reason))
+        return fail(runner->options->directory, reason_text(reason.packed).text);
+    uint64_t lost = evidence_lost_bytes(&runner->verified);
+    int r = journal_open(&runner->journal, runner->dir.runner, clock_wall_ms(), runner_add_leftover, runner);
+    if (r != 0)
+        return fail("runner/journal", strerror(-r));
+    lost += runner->journal.log.torn_bytes + runner->journal.log.damaged_bytes;
+    if (lost)
+        notice_log(EFFECT_WARNING, "skipped %llu truncated or corrupt bytes in %s/runner",
+                   (unsigned long long)lost, runner->options->directory);
+    runner_end_leftovers(runner);
+    return 0;
+}
+
+// Gives the --group users access to the control socket, and a copy of the fleet pin so that their commands
+// can verify the agent's replies. Returns 0 or -errno.
+static int grant_group_access(const struct runner *runner)
+{
+    const struct agent_dir *dir = &runner->dir;
+    struct pin pin;
+    if (!runner->options->has_group) {
+        unlinkat(dir->directory, "pin", 0);
+        // Revoke access that an earlier runner may have granted
+        return agent_dir_share(dir, "control", (gid_t)-1, 0600);
+    }
+    int r = pin_load(dir->runner, &pin);
+    if (r == 0)
+        r = pin_save(dir->directory, &pin);
+    if (r == 0)
+        r = agent_dir_share(dir, "pin", runner->options->group, 0640);
+    return r == 0 ? agent_dir_share(dir, "control", runner->options->group, 0660) : r;
+}
+
+static int open_sockets(struct runner *runner, bool is_upgrade)
+{
+    if (!is_upgrade) {
+        cage_open_shared(&runner->processes.shared, runner->dir.runner);
+        runner->control = agent_dir_listen(&runner->dir, "control", SOCK_STREAM);
+    }
+    if (runner->control < 0)
+        return fail("DIR/control", strerror(-runner->control));
+    int r = grant_group_access(runner);
+    if (r == -EPERM && !is_upgrade)
+        return fail("--group", "the agent must run as root or as a member of that group");
+    if (r != 0) // not fatal: a full disk must not stop jobs from running
+        notice_log(EFFECT_WARNING, "cannot give --group access to the agent: %s", strerror(-r));
+    succession_open(&runner->upgrade);
+    return 0;
+}
+
+// Continues after a hot upgrade.
+static int inherit(struct runner *runner)
+{
+    runner->dir.path = base_copy_text(runner->options->directory);
+    if (!succession_inherit(&runner->upgrade))
+        return 1;
+    runner->is_ready = true;    // jobs are running, so retry a network process that fails instead of exiting
+    notice_service("READY=1");  // the previous runner may not have sent it yet
+    runner->wants_sweep = true; // condition commands may have left processes behind
+    return 0;
+}
+
+static int open_all(struct runner *runner)
+{
+    bool is_upgrade = succession_is_resuming();
+    int status = is_upgrade ? inherit(runner) : open_directory(runner);
+    if (status != 0)
+        return status;
+    if (!read_boot_id(runner->boot))
+        return fail("/proc/sys/kernel/random/boot_id", "cannot be read");
+    runner->signals = open_signals();
+    if (runner->signals < 0)
+        return fail("signalfd", strerror(errno));
+    runner->spawn_pool = starters_open();
+    if (!runner->spawn_pool)
+        return fail("cannot create spawn threads", strerror(errno));
+    runner->preflight.child = &runner->child;
+    runner->preflight.spawn_pool = runner->spawn_pool;
+    int r = descendants_adopt();
+    if (r != 0)
+        return fail("child subreaper", strerror(-r));
+    status = open_state(runner);
+    return status != 0 ? status : open_sockets(runner, is_upgrade);
+}
+
+// Initializes a zeroed runner. Does not clear it again, because its large caches use no memory until they are
+// written.
+static void init(struct runner *runner, const struct runner_options *options)
+{
+    runner->options = options;
+    runner->control = runner->signals = -1;
+    runner->sync_at_ms = runner->report_at_ms = UINT64_MAX;
+    runner->dir = (struct agent_dir){.directory = -1, .runner = -1, .net = -1, .lock = -1};
+    runner->verified = (struct evidence){.authority_file.fd = -1, .node_file.fd = -1, .rollback.log.fd = -1};
+    runner->journal.log.fd = -1;
+    runner->upgrade =
+        (struct succession){.state = {&runner->dir, &runner->control, &runner->upgrade.requester,
+                                      &runner->processes, &runner->watchers},
+                            .journal = &runner->journal,
+                            .build = options->build,
+                            .store_version = options->store_version,
+                            .listener = -1,
+                            .requester = -1};
+    runner->tokens = CHECK_RATE_BURST * UINT64_C(1000);
+    runner->tokens_at_ms = clock_now_ms();
+    zone_files_init(&runner->zones);
+    watches_init(&runner->watchers, &runner->verified, &runner->child);
+    runner->resolver = places_open(&options->addresses);
+    runner->child_args = base_alloc(options->argument_count + PLACES_TEXT_COUNT, sizeof *runner->child_args);
+    for (size_t i = 0; i < options->argument_count; i++)
+        runner->child_args[i] = options->arguments[i];
+    policy_init(&runner->policies[0], POLICY_SYSTEM_FILE, true);
+    policy_init(&runner->policies[1], options->policy_file, false);
+}
+
+static void close_all(struct runner *runner)
+{
+    link_deinit(&runner->child.link);
+    succession_close(&runner->upgrade);
+    if (runner->control >= 0) {
+        close(runner->control);
+        unlinkat(runner->dir.directory, "control", 0);
+    }
+    if (runner->signals >= 0)
+        close(runner->signals);
+    trials_deinit(&runner->conditions);
+    readings_free(runner->sensors);
+    starters_close(runner->spawn_pool);
+    places_close(runner->resolver);
+    free(runner->child_args);
+    processes_deinit(&runner->processes);
+    watches_deinit(&runner->watchers);
+    journal_close(&runner->journal);
+    pace_deinit(&runner->rate_limit);
+    evidence_close(&runner->verified);
+    zone_files_deinit(&runner->zones);
+    account_cache_deinit(&runner->accounts);
+    policy_deinit(&runner->policies[0]);
+    policy_deinit(&runner->policies[1]);
+    free(runner->answers);
+    agent_dir_close(&runner->dir);
+}
+
+// --- running -----------------------------------------------------------------
+
+static void sync_journal(struct runner *runner)
+{
+    int r = journal_sync(&runner->journal, clock_wall_ms());
+    runner->sync_at_ms = UINT64_MAX;
+    if (r != 0)
+        runner_journal_failed(runner, r);
+}
+
+static void stop_runs(struct runner *runner, enum frame_signal signal)
+{
+    for (size_t i = 0; i < runner->processes.count; i++) {
+        struct processes_run *run = runner->processes.items[i];
+        run->grace_ms = MIN_OF(run->grace_ms, (uint64_t)RUNNER_STOP_GRACE_MS);
+        processes_signal(&runner->processes, run, signal, PROCESSES_SHUTDOWN, clock_now_ms());
+    }
+}
+
+static void stop(struct runner *runner)
+{
+    if (runner->is_stopping) { // a second request stops at once
+        runner->stop_at_ms = clock_now_ms();
+        return;
+    }
+    if (runner->processes.live_count)
+        notice_log(EFFECT_INFO, "stopping: %zu run%s being terminated", runner->processes.live_count,
+                   runner->processes.live_count == 1 ? " is" : "s are");
+    runner->is_stopping = true;
+    runner->stop_at_ms = clock_now_ms() + RUNNER_STOP_MS;
+    reason_copy(runner->refusal, sizeof runner->refusal, REASON_CONST(AGENT_STOPPING));
+    notice_service("STOPPING=1");
+    runner_heartbeat(runner);
+    stop_runs(runner, FRAME_TERM);
+    child_stop(&runner->child, clock_now_ms());
+}
+
+static void stop_when_idle(struct runner *runner)
+{
+    char more[64];
+    if (runner->is_stopping || runner->idle_by_ms)
+        return;
+    runner->idle_by_ms = clock_now_ms() + RUNNER_IDLE_MS;
+    if (runner->processes.live_count)
+        notice_log(
+            EFFECT_INFO,
+            "stopping once no job is running, in at most %d minutes; `katydid restart` avoids this wait",
+            RUNNER_IDLE_MS / 60000);
+    snprintf(more, sizeof more, "EXTEND_TIMEOUT_USEC=%d000", RUNNER_IDLE_MS + 2 * RUNNER_STOP_MS);
+    notice_service(more);
+}
+
+static void forget_ahead(struct runner *runner)
+{
+    if (journal_forget_ahead(&runner->journal, clock_wall_ms()) != 0)
+        notice_log(EFFECT_WARNING, "cannot remove future-dated starts from the journal after a clock change");
+}
+
+// Detects that the clock was set back, and forgets starts for due times that are now in the future so that
+// they run again.
+static void detect_clock_jump(struct runner *runner)
+{
+    int64_t clock_ms = clock_wall_ms() - (int64_t)(clock_boottime_ns() / 1000000);
+    bool is_back = runner->clock_ms && clock_ms + SEEN_EARLY_MS < runner->clock_ms;
+    runner->clock_ms = clock_ms;
+    if (is_back)
+        forget_ahead(runner);
+}
+
+// Handles the exit status of the network process. The agent stops if the node left the fleet on request, or
+// if the network process refused its very first start. Later refusals are retried, because jobs are running.
+static void handle_child_exit(struct runner *runner)
+{
+    struct child *child = &runner->child;
+    if (child->exit_status == CHILD_STATUS_CLOCK_BACK) {
+        child->exit_status = CHILD_STATUS_ENDED;
+        forget_ahead(runner);
+    }
+    if (child->exit_status == CHILD_STATUS_LEFT && !agent_dir_is_leaving(&runner->dir)) {
+        notice_log(EFFECT_ERROR, "the network process reports an unrequested leave from the fleet (a bug or "
+                                 "a compromise); restarting it");
+        child->exit_status = CHILD_STATUS_FAILED;
+    }
+    bool is_refused = child->exit_status == CHILD_STATUS_REFUSED && !runner->is_ready;
+    if (child->state != CHILD_DOWN || runner->is_stopping ||
+        (!is_refused && child->exit_status != CHILD_STATUS_LEFT))
+        return;
+    runner->exit_status = is_refused ? 1 : 0;
+    if (child->exit_status == CHILD_STATUS_LEFT && agent_dir_mark_left(&runner->dir) != 0)
+        notice_log(EFFECT_ERROR, "cannot record in %s that this node left its fleet: do not start it again",
+                   runner->options->directory);
+    stop(runner);
+}
+
+static void read_signals(struct runner *runner)
+{
+    struct signalfd_siginfo infos[8]; // larger than the number of handled signals, so one read gets them all
+    ssize_t size = read(runner->signals, infos, sizeof infos);
+    for (size_t i = 0; size > 0 && i < (size_t)size / sizeof *infos; i++)
+        // SIGHUP means a closed terminal or a reload request; neither needs any action.
+        if (infos[i].ssi_signo == SIGHUP)
+            notice_log(EFFECT_INFO, "ignoring SIGHUP: changed files are reloaded automatically");
+        else if (infos[i].ssi_signo == SIGUSR1)
+            stop_when_idle(runner);
+        else if (infos[i].ssi_signo != SIGCHLD)
+            stop(runner);
+    runner_reap(runner); // one SIGCHLD may stand for several children
+    handle_child_exit(runner);
+}
+
+static void resend_zones(struct runner *runner, uint64_t now_ms)
+{
+    if (!zone_files_check(&runner->zones, now_ms))
+        return;
+    for (size_t i = 0; i < runner->zones.count; i++) {
+        struct zone_file *file = runner->zones.items[i];
+        struct frame frame = {.kind = FRAME_ZONE, .data = buffer_view(&file->bytes)};
+        snprintf(frame.zone, sizeof frame.zone, "%s", file->name);
+        if (file->has_changed && file->is_wanted)
+            child_send(&runner->child, &frame);
+        file->has_changed = false;
+    }
+}
+
+// Periodically recreates the disk reserve file, in case it was released when the disk was full.
+static void renew_reserve_file(struct runner *runner, uint64_t now_ms)
+{
+    if (now_ms < runner->reserve_at_ms)
+        return;
+    runner->reserve_at_ms = now_ms + RUNNER_RESERVE_MS;
+    (void)ballast_make(runner->dir.runner);
+}
+
+// Restarts the network process with the newly resolved addresses as its arguments.
+static void update_addresses(struct runner *runner)
+{
+    const struct runner_options *options = runner->options;
+    size_t count = places_write(runner->resolver, runner->child_args + options->argument_count);
+    runner->child.arguments = runner->child_args;
+    runner->child.argument_count = options->argument_count + count;
+    child_kill(&runner->child, "a configured host name resolves to a new address");
+}
+
+// A file trigger is watched only while its job is authorized to run on this node and its user exists.
+static void authorize_watch(struct runner *runner, struct watches_item *item, uint64_t now_ms)
+{
+    struct check check;
+    const struct check_context context = runner_context(runner);
+    const struct frame_start start = {.definition = item->definition, .trigger = item->trigger};
+    int outcome = check_eligibility(&check, &context, &start);
+    if (outcome == CHECK_NEED)
+        child_send(&runner->child, &(struct frame){.kind = FRAME_NEED, .record = item->definition});
+    else if (outcome != 0 || check.user_error)
+        watches_disable(&runner->watchers, item, outcome ? REASON_NONE : check.user_error, check.user.name);
+    else
+        watches_enable(&runner->watchers, item, &check.definition, &check.user, now_ms);
+    check_deinit(&check);
+}
+
+static void update_watches(struct runner *runner, uint64_t now_ms)
+{
+    watches_prune(&runner->watchers, runner->is_stopping);
+    for (size_t i = 0; i < runner->watchers.count; i++)
+        authorize_watch(runner, &runner->watchers.items[i], now_ms);
+    watches_tick(&runner->watchers, now_ms);
+}
+
+static bool is_exiting(const struct runner *runner)
+{
+    return runner->is_stopping || runner->idle_by_ms;
+}
+
+static void tick(struct runner *runner)
+{
+    uint64_t now_ms = clock_now_ms();
+    processes_tick(&runner->processes, now_ms);
+    starters_tick(runner->spawn_pool, now_ms);
+    runner_report_new(runner, now_ms);
+    runner_sweep(runner, now_ms);
+    if (child_tick(&runner->child, now_ms))
+        runner_greet(runner);
+    if (now_ms >= runner->beat_at_ms) {
+        runner->beat_at_ms = now_ms + RUNNER_BEAT_MS;
+        runner_heartbeat(runner);
+        runner_resend_results(runner, now_ms);
+        resend_zones(runner, now_ms);
+        renew_reserve_file(runner, now_ms);
+        cgroup_tidy(&runner->processes.shared.tree);
+        update_watches(runner, now_ms);
+        trials_tick(&runner->conditions, now_ms);
+        looks_tick(&runner->preflight, now_ms);
+        if (places_have_changed(runner->resolver))
+            update_addresses(runner);
+        memory_beat();
+    }
+    if (now_ms >= runner->sync_at_ms)
+        sync_journal(runner);
+    if (!runner->is_ready && runner->child.state == CHILD_UP) {
+        runner->is_ready = true;
+        notice_service("READY=1");
+    }
+    if (runner->idle_by_ms && !runner->is_stopping &&
+        (!runner->processes.live_count || now_ms >= runner->idle_by_ms))
+        stop(runner);
+    bool is_network_down = runner->child.state == CHILD_DOWN;
+    if (succession_tick(&runner->upgrade, is_exiting(runner), is_network_down, now_ms) &&
+        !runner->is_stopping)
+        child_resume(&runner->child);
+}
+
+static uint64_t sleep_ms(const struct runner *runner)
+{
+    uint64_t now_ms = clock_now_ms(), wake_ms = MIN_OF(runner->beat_at_ms, runner->sync_at_ms);
+    wake_ms = MIN_OF(wake_ms, runner->report_at_ms);
+    wake_ms = MIN_OF(wake_ms, processes_deadline_ms(&runner->processes));
+    if (runner->wants_sweep)
+        wake_ms = MIN_OF(wake_ms, runner->swept_ms + RUNNER_SWEEP_MS);
+    wake_ms = MIN_OF(wake_ms, starters_deadline_ms(runner->spawn_pool));
+    wake_ms = MIN_OF(wake_ms, child_deadline_ms(&runner->child));
+    if (runner->is_stopping)
+        wake_ms = MIN_OF(wake_ms, runner->stop_at_ms);
+    return wake_ms > now_ms ? wake_ms - now_ms : 0;
+}
+
+static void poll_once(struct runner *runner)
+{
+    uint64_t timeout_ms = sleep_ms(runner), now_ns = runner_check_gap(runner);
+    bool is_connected = child_is_connected(&runner->child);
+    short wanted = POLLIN;
+    if (is_connected && link_wants_write(&runner->child.link))
+        wanted |= POLLOUT;
+    struct pollfd ready[5] = {{.fd = runner->signals, .events = POLLIN},
+                              {.fd = is_connected ? runner->child.link.fd : -1, .events = wanted},
+                              {.fd = runner->watchers.ready, .events = POLLIN},
+                              {.fd = starters_ready(runner->spawn_pool), .events = POLLIN},
+                              {.fd = succession_descriptor(&runner->upgrade), .events = POLLIN}};
+    gap_sleep(&runner->gap, now_ns + timeout_ms * UINT64_C(1000000));
+    poll(ready, COUNT_OF(ready), (int)timeout_ms);
+    runner_check_gap(runner);
+    start_collect(runner);
+    if (ready[3].revents)
+        runner_reap(runner); // reap children that exited before their start was collected
+    detect_clock_jump(runner);
+    if (ready[0].revents)
+        read_signals(runner);
+    if (ready[1].revents & POLLOUT && link_flush(&runner->child.link) != 0)
+        child_closed(&runner->child, clock_now_ms());
+    if (ready[1].revents & (POLLIN | POLLHUP | POLLERR))
+        runner_listen(runner);
+    if (ready[2].revents)
+        watches_read(&runner->watchers);
+    if (ready[4].revents && succession_read(&runner->upgrade, is_exiting(runner)))
+        child_stop(&runner->child, clock_now_ms());
+    tick(runner);
+}
+
+static bool has_stopped(const struct runner *runner)
+{
+    return runner->is_stopping && runner->processes.live_count == 0 && !runner->wants_sweep &&
+           runner->child.state == CHILD_DOWN;
+}
+
+// Kills all runs and the network process, after the stop timeout or a second stop signal.
+static void force_stop(struct runner *runner)
+{
+    stop_runs(runner, FRAME_KILL);
+    child_kill(&runner->child, "did not stop in time");
+    uint64_t until_ms = clock_now_ms() + RUNNER_BEAT_MS;
+    runner->stop_at_ms = until_ms;
+    while (!has_stopped(runner) && clock_now_ms() < until_ms)
+        poll_once(runner);
+}
+
+static void run(struct runner *runner)
+{
+    child_init(&runner->child, &runner->dir, runner->control);
+    update_addresses(runner);
+    runner_reap(runner); // inherited commands may have exited during the hot upgrade
+    while (!has_stopped(runner) && !(runner->is_stopping && clock_now_ms() >= runner->stop_at_ms))
+        poll_once(runner);
+    if (!has_stopped(runner))
+        force_stop(runner);
+    sync_journal(runner);
+}
+
+int runner_main(const struct runner_options *options)
+{
+    memory_prepare();
+    AUTO_FREE struct runner *runner = base_alloc(1, sizeof *runner);
+    spawn_prepare();
+    notice_prepare();
+    int status = sodium_init() < 0 ? fail("libsodium", "cannot be initialised") : 0;
+    init(runner, options);
+    if (status == 0)
+        status = open_all(runner);
+    if (status == 0) {
+        run(runner);
+        status = runner->exit_status;
+    }
+    close_all(runner);
+    return status;
+}

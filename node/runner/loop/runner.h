@@ -1,0 +1,44 @@
+// runner.h - the runner: the agent's small supervisor process, and the only one that executes commands.
+//
+// It keeps verified records (verified_records.h), authorizes every START (check.h), starts and stops commands, and
+// supervises a network process (network_child.h) that does everything else. One thread makes all decisions, in a
+// poll(2) loop over signals, the network process's socket, file watchers (file_watchers.h) and spawn threads
+// (spawn_pool.h). Commands keep running while the network process restarts. If the runner dies, all commands
+// die with it, and the next runner records them as lost.
+//
+// On SIGTERM or SIGINT, commands get TERM and a grace period of at most RUNNER_STOP_GRACE_MS, the network
+// process stops, and the runner exits with 0 within RUNNER_STOP_MS. A second signal stops it at once. SIGHUP
+// is ignored. SIGUSR1 stops it as soon as no job is running, or after RUNNER_IDLE_MS; this is for restarts by
+// a service manager. A hot upgrade (hot_upgrade.h) avoids the wait.
+#ifndef NODE_RUNNER_LOOP_RUNNER_H
+#define NODE_RUNNER_LOOP_RUNNER_H
+
+#include <sys/types.h>
+
+#include "node/runner/dns/resolver.h"
+#include "node/runner/conditions/sensors.h"
+
+enum {
+    RUNNER_STOP_GRACE_MS = 8000,
+    RUNNER_STOP_MS = 14000,
+    RUNNER_IDLE_MS = 300000,
+    RUNNER_NO_AGENT = 3, // exit status if no node is set up in the directory
+};
+
+struct runner_options {
+    const char *directory;
+    const char *policy_file; // value of --policy, or NULL
+    bool has_group;          // users of `group` may connect (node/io/control_server.h)
+    gid_t group;
+    struct sensors_machine machine;
+    const char *build;            // program version, sent in HELLO
+    size_t store_version;         // schema version of the database, for hot upgrades
+    const char *const *arguments; // passed unchanged to the network process
+    size_t argument_count;
+    struct places_config addresses; // host names to resolve; the network process gets numeric addresses
+};
+
+// Runs the agent until it is stopped. Returns the exit status; errors are logged to standard error.
+int runner_main(const struct runner_options *options);
+
+#endif

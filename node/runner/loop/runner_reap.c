@@ -1,0 +1,183 @@
+// runner_reap.c - reaps commands and their orphans, and cleans up the runs of an earlier runner.
+#include <signal.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/wait.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "node/os/clock.h"
+#include "node/os/process_log.h"
+#include "node/runner/exec/descendants.h"
+#include "node/runner/loop/runner_state.h"
+#include "proto/reason/reason.h"
+
+enum {
+    SETTLE_ROUND_COUNT = 400,
+    SETTLE_ROUND_MS = 5,
+};
+
+static bool is_known(const void *context, pid_t pid)
+{
+    const struct runner *runner = context;
+    return pid == runner->child.pid || pid == runner->processes.shared.cleanup.pid ||
+           watches_has(&runner->watchers, pid) || trials_has(&runner->conditions, pid) ||
+           processes_find_pid(&runner->processes, pid) || starters_has(runner->spawn_pool, pid);
+}
+
+static bool is_live(const void *context, const struct run_id *id)
+{
+    const struct runner *runner = context;
+    const struct processes_run *run = processes_find(&runner->processes, id);
+    return run && run->state != PROCESSES_ENDED;
+}
+
+static void reap_run(struct runner *runner, struct processes_run *run)
+{
+    struct processes_end end = {.wall_ms = clock_wall_ms(), .now_ms = clock_now_ms()};
+    // Kill the process group before reaping its leader, while the group id cannot be reused.
+    if (!processes_keeps_background(run))
+        kill(-run->pid, SIGKILL);
+    if (wait4(run->pid, &end.status, 0, &end.usage) != run->pid)
+        return;
+    if (!processes_close_silent(run))
+        runner_report_started(runner, run); // the network process needs the pipes before the result
+    processes_end(&runner->processes, run, &end);
+    start_ended(runner, run);
+}
+
+static void reap_one(struct runner *runner, pid_t pid)
+{
+    struct processes_run *run = processes_find_pid(&runner->processes, pid);
+    struct rusage usage;
+    int status = 0;
+    if (run) {
+        reap_run(runner, run);
+        return;
+    }
+    if (trials_reap(&runner->conditions, pid))
+        return;
+    if (pid == runner->child.pid)
+        runner_listen(runner); // read its last frames, so that acknowledged results are not resent
+    run = processes_find_pid(&runner->processes, getsid(pid)); // an orphan may still be in its run's session
+    if (wait4(pid, &status, 0, &usage) != pid)
+        return;
+    if (run)
+        processes_add_usage(run, &usage);
+    warden_ended(&runner->processes.shared.cleanup, pid);
+    watches_ended(&runner->watchers, pid, clock_now_ms());
+    if (pid != runner->child.pid)
+        return;
+    child_ended(&runner->child, status, clock_now_ms());
+    processes_thaw_all(&runner->processes, clock_now_ms());
+}
+
+void runner_reap(struct runner *runner)
+{
+    for (;;) {
+        siginfo_t info = {0};
+        if (waitid(P_ALL, 0, &info, WEXITED | WNOHANG | WNOWAIT) != 0 || info.si_pid == 0)
+            return;
+        if (starters_has(runner->spawn_pool, info.si_pid))
+            return; // reaped later, after start_collect has collected it
+        reap_one(runner, info.si_pid);
+        runner->wants_sweep = true;
+    }
+}
+
+// Logs that leftover processes were killed, at most once a minute. This explains why a daemon started by a
+// job has disappeared.
+static void log_sweep(struct runner *runner, size_t count, uint64_t now_ms)
+{
+    if (!count || (runner->sweep_logged_ms && now_ms - runner->sweep_logged_ms < RUNNER_SWEEP_LOG_MS))
+        return;
+    runner->sweep_logged_ms = now_ms;
+    notice_log(
+        EFFECT_INFO,
+        "killed processes left behind by a run; set `background: keep` on the job to let them continue");
+}
+
+void runner_sweep(struct runner *runner, uint64_t now_ms)
+{
+    const struct descendants_filter filter = {.is_known = is_known, .is_live = is_live, .context = runner};
+    if (!runner->wants_sweep || now_ms - runner->swept_ms < RUNNER_SWEEP_MS)
+        return;
+    runner->wants_sweep = false;
+    runner->swept_ms = now_ms;
+    cgroup_tidy(&runner->processes.shared.tree);
+    log_sweep(runner, descendants_sweep(&filter, runner->processes.live_count > 0), now_ms);
+}
+
+// --- runs of an earlier runner ---
+
+void runner_add_leftover(void *context, const struct journal_leftover *leftover)
+{
+    struct runner *runner = context;
+    struct processes_run run = {.id = leftover->frame.run,
+                                .state = PROCESSES_ENDED,
+                                .output = -1,
+                                .errors = -1,
+                                .frame = leftover->frame};
+    bool same_boot = memcmp(leftover->boot, runner->boot, sizeof runner->boot) == 0;
+    if (run.frame.kind == FRAME_STARTED && same_boot)
+        run.cause = PROCESSES_SHUTDOWN; // same boot, so its processes may still exist
+    // A run that is already present was inherited in a hot upgrade
+    if (!processes_find(&runner->processes, &run.id))
+        processes_add(&runner->processes, &run);
+}
+
+static bool is_lost(const struct processes_run *run)
+{
+    return run->state == PROCESSES_ENDED && run->frame.kind == FRAME_STARTED;
+}
+
+static bool is_not_left_over(const void *context, const struct run_id *id)
+{
+    const struct runner *runner = context;
+    const struct processes_run *run = processes_find(&runner->processes, id);
+    return !run || !is_lost(run) || run->cause != PROCESSES_SHUTDOWN;
+}
+
+// Kills every process on the machine that belongs to a lost run, repeating until none is left.
+static void kill_leftovers(struct runner *runner)
+{
+    const struct descendants_filter filter = {.is_live = is_not_left_over, .context = runner};
+    const struct timespec pause = {.tv_nsec = SETTLE_ROUND_MS * 1000000L};
+    for (int round = 0; round < SETTLE_ROUND_COUNT; round++) {
+        size_t count = descendants_kill_everywhere(&filter);
+        if (count == 0)
+            return;
+        if (round == 0)
+            notice_log(EFFECT_WARNING, "killed %zu process%s left over from a crashed runner", count,
+                       count == 1 ? "" : "es");
+        nanosleep(&pause, NULL);
+    }
+    notice_log(EFFECT_ERROR, "cannot kill the processes left over from a crashed runner");
+}
+
+void runner_end_leftovers(struct runner *runner)
+{
+    size_t lost = 0, here = 0;
+    for (size_t i = 0; i < runner->processes.count; i++) {
+        lost += is_lost(runner->processes.items[i]);
+        here += runner->processes.items[i]->cause == PROCESSES_SHUTDOWN;
+    }
+    if (here)
+        kill_leftovers(runner);
+    for (size_t i = 0; i < runner->processes.count; i++) {
+        struct processes_run *run = runner->processes.items[i];
+        if (!is_lost(run))
+            continue;
+        run->frame.kind = FRAME_ENDED;
+        run->frame.status = LEDGER_LOST;
+        run->frame.exit_code = -1;
+        run->frame.ended_ms = clock_wall_ms();
+        reason_copy(run->frame.reason, sizeof run->frame.reason,
+                    run->cause == PROCESSES_SHUTDOWN ? REASON_CONST(AGENT_DIED)
+                                                     : REASON_CONST(MACHINE_RESTARTED));
+        start_ended(runner, run);
+    }
+    if (lost)
+        notice_log(EFFECT_WARNING, "%zu run%s lost when the previous runner died", lost,
+                   lost == 1 ? " was" : "s were");
+}

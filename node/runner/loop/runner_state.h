@@ -1,0 +1,136 @@
+// runner_state.h - the state of the runner's main loop, private to runner*.c and start*.c.
+//
+// Calls go one way: runner -> runner_reap -> runner_listen -> start, start_when -> runner_talk, start_cause.
+#ifndef NODE_RUNNER_LOOP_RUNNER_STATE_H
+#define NODE_RUNNER_LOOP_RUNNER_STATE_H
+
+#include "node/os/sleep_gap.h"
+#include "node/runner/authorize/check.h"
+#include "node/runner/exec/environment.h"
+#include "node/runner/exec/journal.h"
+#include "node/runner/loop/preflight.h"
+#include "node/runner/loop/runner.h"
+#include "node/runner/sandbox/network_child.h"
+#include "node/runner/upgrade/hot_upgrade.h"
+#include "node/runner/watch/file_watchers.h"
+#include "node/runner/conditions/sensor_cache.h"
+#include "node/runner/conditions/condition_commands.h"
+
+enum {
+    RUNNER_BEAT_MS = 1000,
+    // After a longer suspension, starts are refused until the network process sends RESUME
+    RUNNER_GAP_MS = 1000,
+    // A run's start is reported at this age, plus 1 ms for each unreported run, since concurrent starts slow
+    // each other down. Most runs end sooner, and then only their result is sent.
+    RUNNER_REPORT_MS = 50,
+    RUNNER_SYNC_MS = 1000, // maximum delay before a journal entry is synced
+    RUNNER_RESERVE_MS = 60000,
+    // Minimum interval between sweeps for leftover processes; hundreds of runs may end at once
+    RUNNER_SWEEP_MS = 20,
+    RUNNER_SWEEP_LOG_MS = 60000, // minimum interval between log messages about sweeps
+    RUNNER_PARKED_COUNT_MAX = 64,
+    RUNNER_FRAME_BATCH = 256, // frames handled per loop iteration
+};
+
+// A START that is waiting for a requested record.
+struct runner_parked {
+    struct frame_start start;
+    struct hash needed;
+};
+
+struct runner {
+    const struct runner_options *options; // borrowed
+    struct agent_dir dir;
+    int control, signals;
+    uint8_t boot[16];
+
+    struct evidence verified;
+    struct zone_files zones;
+    struct journal journal;
+    struct pace rate_limit;
+    struct processes processes;
+    struct starters *spawn_pool; // owned
+    struct watches watchers;
+    struct readings *sensors; // owned; NULL until a job needs a sensor
+    struct trials conditions;
+    struct looks preflight;
+    struct account_cache accounts;
+    struct policy policies[2];
+    struct child child;
+    struct succession upgrade;
+    struct places *resolver; // owned
+    const char **child_args; // owned; arguments of the network process, with resolved addresses
+
+    struct gap gap;
+    char refusal[FRAME_REASON_ROOM]; // reason to refuse starts, or "" if they are accepted
+    uint64_t resume_after_ns;        // a RESUME sent before this time since boot is ignored
+    uint64_t tokens, tokens_at_ms;   // start rate limiter (check.h)
+
+    struct evidence_answer *answers; // owned; replies held back until their records are on disk
+    size_t answer_count, answer_capacity;
+    struct runner_parked parked[RUNNER_PARKED_COUNT_MAX];
+    size_t parked_count;
+
+    uint64_t beat_at_ms;
+    int64_t clock_ms;       // wall time minus time since boot, or 0 if not yet sampled
+    uint64_t reserve_at_ms; // when to check the disk reserve file again
+    uint64_t report_at_ms;  // when to report new runs, or UINT64_MAX if all are reported
+    uint64_t sync_at_ms;    // when to sync the journal, or UINT64_MAX if it is clean
+    uint64_t swept_ms;      // time of the last sweep for leftover processes
+    uint64_t sweep_logged_ms;
+    bool wants_sweep;
+    bool has_journal_failed; // the journal failed, and the network process has been notified
+    bool is_ready;           // readiness was reported to the service manager
+    uint64_t idle_by_ms;     // deadline for stopping when idle (SIGUSR1), or 0 if not requested
+    bool is_stopping;
+    uint64_t stop_at_ms; // deadline for a graceful stop
+    int exit_status;
+};
+
+// runner_send.c - frames sent to the network process
+void runner_greet(struct runner *runner);
+// Logs a journal write error. If the journal has failed for good, tells the network process that this node
+// has no slots.
+void runner_journal_failed(struct runner *runner, int error);
+void runner_heartbeat(struct runner *runner);
+// Sends STARTED with the run's pipes, at most once: when the run is RUNNER_REPORT_MS old (even if exec is
+// still pending), or when a run that produced output ends.
+void runner_report_started(struct runner *runner, struct processes_run *run);
+// Reports the start of each unreported run that has been running for RUNNER_REPORT_MS.
+void runner_report_new(struct runner *runner, uint64_t now_ms);
+// Resends results that are still unacknowledged after PROCESSES_RESEND_MS.
+void runner_resend_results(struct runner *runner, uint64_t now_ms);
+
+// runner_listen.c - frames received from the network process
+void runner_listen(struct runner *runner);
+// Returns the current inputs of the authorization rules.
+struct check_context runner_context(struct runner *runner);
+// Detects that the runner was suspended since the last call, and if so refuses starts until a RESUME arrives.
+// Returns the time since boot that it sampled, so that the caller can measure from the same instant.
+uint64_t runner_check_gap(struct runner *runner);
+
+// runner_reap.c - reaping of commands and their leftover processes
+void runner_reap(struct runner *runner);
+// Kills the leftover processes of runs that have ended, at most once per RUNNER_SWEEP_MS.
+void runner_sweep(struct runner *runner, uint64_t now_ms);
+// Callback for journal_open: adds an unacknowledged run of an earlier runner to the run table.
+void runner_add_leftover(void *context, const struct journal_leftover *leftover);
+// Kills the remaining processes of an earlier runner's unfinished runs, and records the runs as lost.
+void runner_end_leftovers(struct runner *runner);
+
+// start.c - runner rule 8: journals the start and spawns the command
+void start_run(struct runner *runner, const struct check *check);
+// Reports to the network process that the start was refused under `rule`.
+void start_deny(struct runner *runner, const struct check *check, uint8_t rule, const char *reason);
+void start_collect(struct runner *runner);   // collects finished spawns (spawn_pool.h)
+void start_sync_soon(struct runner *runner); // call after a journal write: syncs within RUNNER_SYNC_MS
+void start_ended(struct runner *runner, struct processes_run *run); // journals the result and reports it
+
+// start_conditions.c - checks the job's conditions. Returns 0, or CHECK_DENIED with the rule and reason set in
+// `check`.
+int start_when_check(struct runner *runner, struct check *check) WARN_UNUSED;
+
+// start_cause.c - builds the environment of an authorized start. The caller must deinit it.
+void start_cause_describe(const struct check *check, struct environment *environment);
+
+#endif

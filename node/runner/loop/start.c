@@ -1,0 +1,196 @@
+// start.c - runner rule 8: records an authorized START in the journal, then spawns its command.
+#include <errno.h>
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "node/os/clock.h"
+#include "node/os/process_log.h"
+#include "node/runner/exec/spawn.h"
+#include "node/runner/loop/runner_state.h"
+#include "proto/reason/reason.h"
+
+static struct bytes input_of(const struct check *check)
+{
+    if (check->definition.standard_input)
+        return bytes_of_text(check->definition.standard_input);
+    return check->event && check->definition.event_input ? check->event->event.data : (struct bytes){0};
+}
+
+// Sets KATYDID_PROGRAM and KATYDID_DIR for an alert channel, whose command is katydid itself and queries this
+// agent. The program is passed by descriptor, because its path may since have been replaced by another user's
+// file.
+static void set_channel_variables(const struct runner *runner, struct environment *environment)
+{
+    char path[32], directory[PATH_MAX] = "";
+    environment_set(environment, "KATYDID_PROGRAM", SPAWN_OWN_PROGRAM);
+    snprintf(path, sizeof path, "/proc/self/fd/%d", runner->dir.directory);
+    (void)!readlink(path, directory, sizeof directory - 1);
+    environment_set(environment, "KATYDID_DIR", directory);
+}
+
+static void queue_spawn(struct runner *runner, const struct check *check, const struct spawn_pipes *pipes,
+                        struct processes_run *run)
+{
+    const struct definition *definition = &check->definition;
+    struct environment environment;
+    start_cause_describe(check, &environment);
+    bool is_channel = strcmp(definition->namespace_name, DEFINITION_CHANNELS) == 0;
+    if (is_channel)
+        set_channel_variables(runner, &environment);
+    AUTO_FREE const char **argv = base_alloc(definition->argument_count + 4, sizeof *argv);
+    for (size_t i = 0; i < definition->argument_count; i++)
+        argv[i] = definition->argv[i];
+    if (definition->shell) {
+        argv[0] = "/bin/sh";
+        argv[1] = "-c";
+        argv[2] = definition->shell;
+    }
+    // Exec does not modify the strings
+    struct spawn_request request = {.argv = (char *const *)(uintptr_t)argv,
+                                    .environment = environment.entries,
+                                    .path = environment_find(&environment, "PATH"),
+                                    .account = &check->user,
+                                    .directory = definition->directory,
+                                    .standard_input = input_of(check),
+                                    .gets_own_program = is_channel};
+    if (definition->shell)
+        request.subject = flaw_subject_of(definition, check->self->name);
+    cage_init(&run->limits, &runner->processes.shared, definition, check->user.user, &request.limits);
+    run->starting = starters_add(runner->spawn_pool, &run->id, &request, pipes);
+    environment_deinit(&environment);
+}
+
+static struct processes_run new_run(const struct check *check, int64_t wall_ms, uint64_t now_ms)
+{
+    const struct definition *definition = &check->definition;
+    uint64_t limit_ms =
+        definition->time_limit_ms ? definition->time_limit_ms : (uint64_t)DEFINITION_TIME_LIMIT_MS_DEFAULT;
+    struct processes_run run = {.id = check->run,
+                                .job = check->job_hash,
+                                .reported_ms = now_ms,
+                                .output = -1,
+                                .errors = -1,
+                                .keeps_background = definition->background == DEFINITION_BACKGROUND_KEEP,
+                                .deadline_ms = now_ms + limit_ms,
+                                .grace_ms = definition->grace_ms ? definition->grace_ms
+                                                                 : (uint64_t)DEFINITION_GRACE_MS_DEFAULT};
+    run.frame = (struct frame){.kind = FRAME_STARTED,
+                               .run = check->run,
+                               .start = *check->start,
+                               .started_ms = wall_ms,
+                               .exit_code = -1};
+    run.has_success_codes = definition->success_codes &&
+                            number_list_parse(definition->success_codes, UINT8_MAX, &run.success_codes);
+    return run;
+}
+
+void start_deny(struct runner *runner, const struct check *check, uint8_t rule, const char *reason)
+{
+    struct frame frame = {.kind = FRAME_DENIED, .run = check->run, .start = *check->start, .rule = rule};
+    reason_copy(frame.reason, sizeof frame.reason, reason);
+    child_send(&runner->child, &frame);
+}
+
+void start_sync_soon(struct runner *runner)
+{
+    if (runner->sync_at_ms == UINT64_MAX && runner->journal.log.unsynced)
+        runner->sync_at_ms = clock_now_ms() + RUNNER_SYNC_MS;
+}
+
+void start_ended(struct runner *runner, struct processes_run *run)
+{
+    int r = journal_end(&runner->journal, &run->frame);
+    if (r != 0)
+        notice_log(EFFECT_ERROR, "cannot write a run's result to the journal: %s", strerror(-r));
+    start_sync_soon(runner);
+    run->reported_ms = clock_now_ms();
+    child_send(&runner->child, &run->frame);
+}
+
+static void fail_run(struct runner *runner, struct processes_run *run, const char *reason)
+{
+    run->frame.kind = FRAME_ENDED;
+    run->frame.ended_ms = clock_wall_ms();
+    run->frame.status = LEDGER_FAILED;
+    reason_copy(run->frame.reason, sizeof run->frame.reason, reason);
+    run->state = PROCESSES_ENDED;
+    start_ended(runner, processes_add(&runner->processes, run));
+}
+
+static void spawn_run(struct runner *runner, const struct check *check, struct processes_run *run)
+{
+    struct spawn_pipes pipes;
+    if (check->user_error) {
+        fail_run(runner, run, reason_make(check->user_error, check->user.name).packed);
+    } else if (!lifeline_open(&run->parent_death) || !spawn_open_pipes(&pipes)) {
+        const char *why = strerror(errno);
+        lifeline_close(&run->parent_death);
+        fail_run(runner, run, reason_make(REASON_START_ERROR, why).packed);
+    } else {
+        pipes.parent_death = run->parent_death;
+        run->output = pipes.output[0];
+        run->errors = pipes.errors[0];
+        runner->report_at_ms = MIN_OF(runner->report_at_ms, run->reported_ms + RUNNER_REPORT_MS);
+        queue_spawn(runner, check, &pipes, processes_add(&runner->processes, run));
+    }
+}
+
+void start_collect(struct runner *runner)
+{
+    struct starters_result done;
+    while (starters_pop(runner->spawn_pool, &done)) {
+        if (trials_spawned(&runner->conditions, &done) || looks_finish(&runner->preflight, &done))
+            continue;
+        struct processes_run *run = processes_find(&runner->processes, &done.run);
+        assert(run && run->starting);
+        if (done.is_started) {
+            processes_started(&runner->processes, run, &done, clock_now_ms());
+        } else {
+            processes_not_started(&runner->processes, run, &done, clock_wall_ms());
+            start_ended(runner, run);
+        }
+    }
+}
+
+static void record_interval(struct runner *runner, const struct check *check)
+{
+    const struct frame_start *start = check->start;
+    if (check_is_manual(check))
+        return;
+    const struct definition_trigger *trigger = &check->definition.triggers[start->trigger];
+    struct pace_interval started = {.job = check->job_hash,
+                                    .trigger = start->trigger,
+                                    .last = check->key,
+                                    .started_ns = check->context->boottime_ns};
+    if (trigger->kind != DEFINITION_EVERY || (!trigger->from_end && !start->clock_offset_ms))
+        return;
+    if (!trigger->from_end)
+        started.paid_ns = check_period_ns(trigger) / check_part_count(check) + check_paid_ns(check, trigger);
+    pace_record_interval(&runner->rate_limit, &started);
+}
+
+void start_run(struct runner *runner, const struct check *check)
+{
+    if (check->file_change)
+        watches_consume(&runner->watchers, &check->start->cause_record);
+    struct processes_run run = new_run(check, clock_wall_ms(), clock_now_ms());
+    struct journal_leftover entry = {.frame = run.frame};
+    memcpy(entry.boot, runner->boot, sizeof entry.boot);
+    if (check->upstream)
+        pace_add_after(&runner->rate_limit, &check->after);
+    int r = journal_start(&runner->journal, &entry, &check->key);
+    start_sync_soon(runner);
+    if (r == 0)
+        record_interval(runner, check);
+    if (r == JOURNAL_FULL) {
+        start_deny(runner, check, 5, REASON_CONST(JOURNAL_FULL));
+    } else if (r != 0) {
+        runner_journal_failed(runner, r);
+        start_deny(runner, check, 8, reason_make(REASON_JOURNAL_ERROR, strerror(-r)).packed);
+    } else {
+        spawn_run(runner, check, &run);
+    }
+}

@@ -1,0 +1,66 @@
+// start_conditions.c - checks the job's conditions (`when:`) for an authorized START, before it is written to the
+// journal.
+#include "node/runner/loop/runner_state.h"
+#include "proto/reason/reason.h"
+
+static uint8_t check_sensors(struct runner *runner, struct check *check)
+{
+    static const uint8_t RULES[] = {[SENSORS_NOT_NOW] = FRAME_RULE_NOT_NOW,
+                                    [SENSORS_MISSING] = FRAME_RULE_NO_SENSOR,
+                                    [READINGS_PENDING] = FRAME_RULE_PENDING};
+    if (!runner->sensors)
+        runner->sensors = readings_new(&runner->options->machine);
+    return RULES[readings_evaluate(runner->sensors, &check->definition.when, check->context->now_ms,
+                                   &check->reason)];
+}
+
+static void start_command(struct runner *runner, const struct check *check, const struct run_id *id)
+{
+    const char *argv[] = {"/bin/sh", "-c", conditions_command(&check->definition.when), NULL};
+    struct environment environment;
+    start_cause_describe(check, &environment);
+    // Exec does not modify the strings
+    const struct spawn_request request = {.argv = (char *const *)(uintptr_t)argv,
+                                          .environment = environment.entries,
+                                          .path = environment_find(&environment, "PATH"),
+                                          .account = &check->user,
+                                          .directory = check->definition.directory,
+                                          .limits.may_gain =
+                                              check->definition.privileges == DEFINITION_PRIVILEGES_GAIN};
+    trials_start(&runner->conditions, runner->spawn_pool, id, &request);
+    environment_deinit(&environment);
+}
+
+static uint8_t check_command(struct runner *runner, struct check *check)
+{
+    const struct run_id id = trials_id(&check->run, &check->start->definition);
+    int outcome = trials_poll(&runner->conditions, &id, check->context->now_ms, &check->reason);
+    if (outcome == TRIALS_UNKNOWN)
+        start_command(runner, check, &id);
+    if (outcome == TRIALS_FAILED)
+        return FRAME_RULE_NOT_NOW;
+    return outcome ? FRAME_RULE_PENDING : 0;
+}
+
+static uint8_t check_conditions(struct runner *runner, struct check *check)
+{
+    if (check->is_user_pending) {
+        check->reason = reason_make(check->user_error, check->user.name);
+        return FRAME_RULE_PENDING;
+    }
+    // If the user is unknown, skip the conditions: the run will fail at its start anyway.
+    if (!check->definition.when.count || check->user_error)
+        return 0;
+    uint8_t rule = check_sensors(runner, check);
+    return !rule && conditions_command(&check->definition.when) ? check_command(runner, check) : rule;
+}
+
+int start_when_check(struct runner *runner, struct check *check)
+{
+    uint8_t rule = check_conditions(runner, check);
+    if (!rule)
+        return 0;
+    check->rule = rule;
+    runner->tokens += 1000; // refund the token, so that waiting runs do not exhaust the start rate limit
+    return CHECK_DENIED;
+}

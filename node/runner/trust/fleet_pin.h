@@ -1,0 +1,22 @@
+// fleet_pin.h - the pinned identity of this node and its fleet: DIR/runner/pin.
+//
+// `init` or `join` writes the file once, before any network process exists, and the runner reads it at each
+// start. The network process cannot modify it, so it cannot move this machine to another fleet.
+#ifndef NODE_RUNNER_TRUST_FLEET_PIN_H
+#define NODE_RUNNER_TRUST_FLEET_PIN_H
+
+#include "proto/base/ids.h"
+#include "proto/base/name.h"
+
+struct pin {
+    struct fleet_id fleet;
+    struct public_key node_key;
+    char node_name[NAME_ROOM]; // name at admission; a later node record may change it
+};
+
+// Write and read the pin in `runner_directory` (DIR/runner). Both return 0 or -errno; pin_load returns
+// -ENOENT if the file is missing and -EBADMSG if it is corrupt.
+int pin_save(int runner_directory, const struct pin *pin) WARN_UNUSED;
+int pin_load(int runner_directory, struct pin *ret_pin) WARN_UNUSED;
+
+#endif

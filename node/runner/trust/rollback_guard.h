@@ -1,0 +1,100 @@
+// rollback_guard.h - rollback protection: the newest verified state of each job, stored in DIR/runner/floors.
+//
+// For each job name it keeps the highest deleted incarnation, the highest definition in the order
+// (incarnation, version, stamp, record id), and the current incarnation's pauses with the resumes that lift
+// them. A compromised network process can withhold newer records, but cannot undo one by presenting an older
+// one. Only a revocation by a root key lowers the state: the revoked signer's definitions, pauses, resumes
+// and deletes become void unless the revocation lists them (crdt/permission.h), and the network process
+// resends the records that they had replaced.
+// These are the rules of crdt/table_job.h in compact form: a name costs about 200 bytes, because definitions
+// are not stored here.
+//
+// Changes are appended to the file and are durable after floors_sync. Mutating functions return 0, one of the
+// outcomes below, or -errno.
+#ifndef NODE_RUNNER_TRUST_ROLLBACK_GUARD_H
+#define NODE_RUNNER_TRUST_ROLLBACK_GUARD_H
+
+#include "crdt/authority_log.h"
+#include "node/runner/disk/append_log.h"
+#include "proto/record/change.h"
+#include "proto/record/definition.h"
+
+enum {
+    FLOORS_KNOWN = 1,             // the record was already applied
+    FLOORS_SUPERSEDED,            // a newer record is known
+    FLOORS_FULL,                  // LIMIT_JOB_COUNT_MAX names are stored, or the job has too many pauses
+    FLOORS_PAUSE_COUNT_MAX = 512, // per job, including lifted pauses
+};
+
+// Identifies a signed record and its signer.
+struct floors_signed {
+    struct hash id;
+    struct node_id signer;
+};
+
+struct floors_definition { // incarnation 0 means no definition
+    uint64_t life, version, stamp;
+    struct floors_signed by;
+};
+
+struct floors_delete { // incarnation 0 means never deleted
+    uint64_t life;
+    struct floors_signed by;
+};
+
+struct floors_pause {
+    struct floors_signed by;
+    uint64_t life;
+    int64_t until_ms; // end of the pause, or 0 for until resumed
+};
+
+struct floors_lift { // a resume's reference to one pause
+    struct hash pause;
+    uint64_t life;
+    uint64_t stamp;
+    struct floors_signed by;
+};
+
+struct floor {
+    uint8_t job[16]; // hash of the job name
+    struct floors_delete deleted;
+    struct floors_definition definition;
+    struct floors_pause *pauses; // owned
+    struct floors_lift *lifts;   // owned
+    size_t pause_count, pause_capacity;
+    size_t lift_count, lift_capacity;
+    struct floor *next_by_id; // next entry in the same `by_id` bucket
+};
+
+struct floors {
+    struct applog log;
+    struct floor **slots; // owned hash table with open addressing, keyed by job name
+    struct floor **by_id; // slot_count hash chains, keyed by definition id
+    size_t slot_count, count;
+    uint64_t compact_at_bytes;
+};
+
+int floors_open(struct floors *floors, int directory) WARN_UNUSED;
+void floors_close(struct floors *floors); // safe after a failed open
+
+// Returns the state of a job, or NULL if the name is unknown.
+const struct floor *floors_find(const struct floors *floors, const char *namespace_name, const char *name);
+// Returns true if `id` is the current definition of some job, which implies that its signature was verified.
+bool floors_has_definition(const struct floors *floors, const struct hash *id);
+uint64_t
+floors_incarnation(const struct floor *floor); // odd if the job exists, even if deleted, 0 if unknown
+bool floors_is_paused(const struct floor *floor, int64_t wall_ms);
+
+int floors_define(struct floors *floors, const struct definition *definition,
+                  const struct floors_signed *by) WARN_UNUSED;
+int floors_delete(struct floors *floors, const struct removal *removal,
+                  const struct floors_signed *by) WARN_UNUSED;
+int floors_pause(struct floors *floors, const struct pause *pause,
+                 const struct floors_signed *by) WARN_UNUSED; // also applies resumes
+
+// Removes the records that a change of the authority log has made void. Returns 0 or -errno.
+int floors_recheck(struct floors *floors, const struct authority_log *log) WARN_UNUSED;
+// Syncs changes to disk, and compacts the file when it has grown too large. Returns 0 or -errno.
+int floors_sync(struct floors *floors) WARN_UNUSED;
+
+#endif

@@ -1,0 +1,352 @@
+// verified_feed.c - verifies each record or upstream result from the network process, and stores or refuses
+// it.
+#include <string.h>
+
+#include "crdt/scope.h"
+#include "node/ledger/occurrence.h"
+#include "node/ledger/row.h"
+#include "node/runner/trust/verified_records.h"
+#include "proto/reason/reason.h"
+
+enum { OTHER_RECORD_COUNT_MAX = 16384 };
+
+struct input { // state while one record is processed
+    struct evidence *evidence;
+    struct envelope envelope;
+    struct arena arena; // holds the decoded body
+    struct evidence_answer answer;
+};
+
+// Marks the record as refused. Returns 0, because a refusal is not an I/O error.
+static int refuse(struct input *input, const char *why)
+{
+    input->answer.ok = false;
+    input->answer.reason = reason_make(REASON_RECORD_REFUSED, why);
+    return 0;
+}
+
+static const struct public_key *find_key(const struct evidence *evidence, const struct node_id *signer)
+{
+    const struct public_key *key = authority_log_find_key(&evidence->authority, signer);
+    const struct directory_node *node = key ? NULL : evidence_node(evidence, signer);
+    return key ? key : node ? &node->key : NULL;
+}
+
+// --- authority log and node records ---
+
+static int feed_authority(struct input *input)
+{
+    struct evidence *evidence = input->evidence;
+    uint64_t needed;
+    int outcome = authority_log_add(&evidence->authority, input->envelope.whole, &needed);
+    if (outcome == AUTHORITY_LOG_KNOWN)
+        return 0;
+    if (outcome != 0 && outcome != AUTHORITY_LOG_FORK)
+        return refuse(input, authority_log_outcome_text(outcome));
+    int r = applog_append(&evidence->authority_file, input->envelope.whole);
+    directory_recheck(&evidence->directory, &evidence->authority);
+    directory_recheck(&evidence->others, &evidence->authority);
+    return r ? r : floors_recheck(&evidence->rollback, &evidence->authority);
+}
+
+// Returns true if the envelope is an operator-signed node record for this node.
+static bool is_about_us(struct input *input)
+{
+    const struct evidence *evidence = input->evidence;
+    const struct envelope *envelope = &input->envelope;
+    const struct public_key *key = authority_log_find_key(&evidence->authority, &envelope->signer);
+    struct node_record record;
+    return envelope->kind == ENVELOPE_NODE && key &&
+           envelope_verify(envelope, &evidence->pin.fleet, key, NULL) == 0 &&
+           node_record_decode(envelope->body, &input->arena, &record) == 0 &&
+           memcmp(&record.node_key, &evidence->pin.node_key, sizeof record.node_key) == 0;
+}
+
+// Adds a record to the directory of other nodes. The directory is cleared when full, which is safe because a
+// node's proof is resent with each of its events.
+static void feed_other(struct evidence *evidence, const struct envelope *envelope, bool is_verified)
+{
+    if (evidence->others.records.count >= OTHER_RECORD_COUNT_MAX) {
+        directory_deinit(&evidence->others);
+        directory_init(&evidence->others);
+    }
+    if (is_verified)
+        (void)!directory_restore(&evidence->others, &evidence->authority, envelope->whole);
+    else
+        (void)!directory_add(&evidence->others, &evidence->authority, envelope->whole);
+    struct record_id dropped;
+    while (directory_pop_dropped(&evidence->others, &dropped)) {
+        // These records are not on disk, so there is nothing to delete.
+    }
+}
+
+static int feed_node(struct input *input)
+{
+    struct evidence *evidence = input->evidence;
+    const struct envelope *envelope = &input->envelope;
+    const struct directory_record *kept =
+        directory_find_record(&evidence->directory, &(struct record_id){input->answer.record});
+    bool is_kept = kept && bytes_equal(directory_record_bytes(kept), envelope->whole);
+    feed_other(evidence, envelope, is_kept);
+    if (is_kept || (evidence_self(evidence) && !is_about_us(input)))
+        return 0; // the record does not change this node's identity
+    int outcome = directory_add(&evidence->directory, &evidence->authority, envelope->whole);
+    if (outcome == DIRECTORY_KNOWN || outcome == DIRECTORY_OUTDATED)
+        return 0;
+    if (outcome != 0)
+        return refuse(input, directory_outcome_text(outcome));
+    return applog_append(&evidence->node_file, envelope->whole);
+}
+
+// --- jobs --------------------------------------------------------------------
+
+// Verifies the envelope's signature, and refuses the record and returns false if it is invalid. `key` is NULL
+// for an unknown signer.
+static bool is_signed_by(struct input *input, const struct public_key *key)
+{
+    int outcome = key ? envelope_verify(&input->envelope, &input->evidence->pin.fleet, key, NULL) : 0;
+    if (!key)
+        refuse(input, permission_text(PERMISSION_UNKNOWN));
+    else if (outcome != 0)
+        refuse(input, envelope_outcome_text(outcome));
+    return key && outcome == 0;
+}
+
+// Verifies that a key in the authority log signed the envelope. Refuses the record and returns false
+// otherwise.
+static bool verify(struct input *input)
+{
+    return is_signed_by(input, authority_log_find_key(&input->evidence->authority, &input->envelope.signer));
+}
+
+// Checks the signer's permission for the current record. Refuses the record and returns false if it is
+// lacking.
+static bool is_permitted(struct input *input, struct permission_request request)
+{
+    request.record = &input->answer.record;
+    enum permission permission =
+        permission_check(&input->evidence->authority, &input->envelope.signer, &request);
+    if (!permission_is_accepted(permission))
+        refuse(input, permission_text(permission));
+    return permission_is_accepted(permission);
+}
+
+static int handle_outcome(struct input *input, int outcome)
+{
+    return outcome == FLOORS_FULL ? refuse(input, "the runner's limit on jobs or pauses is reached")
+                                  : MIN_OF(outcome, 0);
+}
+
+// Verifies and caches a definition. If its id matches the rollback guard, it was verified before, so the
+// checks are skipped.
+static int feed_definition(struct input *input, const struct floors_signed *by)
+{
+    struct evidence *evidence = input->evidence;
+    struct definition definition;
+    bool known = floors_has_definition(&evidence->rollback, &by->id);
+    if (!known && !verify(input))
+        return 0;
+    if (definition_decode(input->envelope.body, &input->arena, &definition) != 0)
+        return refuse(input, "the definition is malformed");
+    const struct permission_request request = {.action = SCOPE_DEFINE,
+                                               .namespace_name = definition.namespace_name,
+                                               .user = definition.user,
+                                               .stamp = definition.stamp,
+                                               .authority_number = definition.authority_number};
+    if (!known && !is_permitted(input, request))
+        return 0;
+    int outcome = known ? 0 : floors_define(&evidence->rollback, &definition, by);
+    if (outcome >= 0)
+        definition_cache_add(&evidence->definitions, &by->id, &input->envelope);
+    return handle_outcome(input, outcome);
+}
+
+static int feed_pause(struct input *input, const struct floors_signed *by)
+{
+    struct pause pause;
+    if (pause_decode(input->envelope.body, &input->arena, &pause) != 0)
+        return refuse(input, "the pause record is malformed");
+    const struct permission_request request = {.action = SCOPE_PAUSE,
+                                               .namespace_name = pause.namespace_name,
+                                               .stamp = pause.stamp,
+                                               .authority_number = pause.authority_number};
+    if (!is_permitted(input, request))
+        return 0;
+    return handle_outcome(input, floors_pause(&input->evidence->rollback, &pause, by));
+}
+
+static int feed_delete(struct input *input, const struct floors_signed *by)
+{
+    struct removal removal;
+    if (removal_decode(input->envelope.body, &input->arena, &removal) != 0)
+        return refuse(input, "the delete record is malformed");
+    const struct permission_request request = {.action = SCOPE_DEFINE,
+                                               .namespace_name = removal.namespace_name,
+                                               .stamp = removal.stamp,
+                                               .authority_number = removal.authority_number};
+    if (!is_permitted(input, request))
+        return 0;
+    return handle_outcome(input, floors_delete(&input->evidence->rollback, &removal, by));
+}
+
+static bool is_target(const struct evidence *evidence, const struct order *order)
+{
+    return order->target_count == 0 || node_id_is_among(&evidence->self, order->targets, order->target_count);
+}
+
+static int feed_request(struct input *input, const struct floors_signed *by)
+{
+    struct shown_request item = {.id = by->id, .signer = by->signer};
+    struct order *order = &item.request;
+    if (order_decode(input->envelope.body, &item.arena, order) != 0) {
+        arena_deinit(&item.arena);
+        return refuse(input, "the run request is malformed");
+    }
+    const struct permission_request request =
+        permission_order_request(order->namespace_name, order->user, order->stamp, order->authority_number);
+    item.is_for_me = is_target(input->evidence, order);
+    order->targets = NULL;
+    order->target_count = 0;
+    if (!order_changes_command(order)) { // free the unused arena, since thousands of requests may be kept
+        arena_deinit(&item.arena);
+        item.arena = (struct arena){0};
+    }
+    if (is_permitted(input, request) && order->action == ORDER_RUN)
+        shown_add_request(&input->evidence->proofs, &item);
+    arena_deinit(&item.arena);
+    return 0;
+}
+
+// Verifies and stores an event. The signer's permission is checked later, when the event triggers a start.
+static int feed_event(struct input *input, const struct floors_signed *by)
+{
+    struct evidence *evidence = input->evidence;
+    bool is_of_operator = authority_log_find_operator(&evidence->authority, &by->signer) != NULL;
+    bool is_of_node = !is_of_operator && evidence_node(evidence, &by->signer);
+    struct shown_event item = {.id = by->id, .signer = by->signer, .is_of_node = is_of_node};
+    if (!is_signed_by(input, is_of_operator || is_of_node ? find_key(evidence, &by->signer) : NULL))
+        return 0;
+    if (event_record_decode(input->envelope.body, &input->arena, &item.event) != 0)
+        return refuse(input, "the event is malformed");
+    shown_add_event(&evidence->proofs, &item);
+    return 0;
+}
+
+// Dispatches a record by its kind. Returns 0 or -errno.
+static int feed(struct input *input)
+{
+    const struct envelope *envelope = &input->envelope;
+    const struct public_key *key = find_key(input->evidence, &envelope->signer);
+    if (key)
+        input->answer.record = envelope_id(envelope, &input->evidence->pin.fleet, key).hash;
+    const struct floors_signed by = {input->answer.record, envelope->signer};
+    switch (envelope->kind) {
+    case ENVELOPE_AUTHORITY:
+        return feed_authority(input);
+    case ENVELOPE_INVITE:
+    case ENVELOPE_ADMISSION:
+    case ENVELOPE_KEYS:
+    case ENVELOPE_NODE:
+        return feed_node(input);
+    case ENVELOPE_DEFINITION:
+        return feed_definition(input, &by);
+    case ENVELOPE_PAUSE:
+        return verify(input) ? feed_pause(input, &by) : 0;
+    case ENVELOPE_DELETE:
+        return verify(input) ? feed_delete(input, &by) : 0;
+    case ENVELOPE_ORDER:
+        return verify(input) ? feed_request(input, &by) : 0;
+    case ENVELOPE_EVENT:
+        return feed_event(input, &by);
+    case ENVELOPE_GENESIS:
+    case ENVELOPE_GRANT:
+    case ENVELOPE_RESULT:
+        return 0; // accepted, but no start depends on these kinds in this build
+    default:
+        input->answer.record = (struct hash){0}; // an unsupported record has no id
+        return refuse(input, "the runner does not accept this kind of record");
+    }
+}
+
+int evidence_feed(struct evidence *evidence, struct bytes bytes, struct evidence_answer *ret_answer)
+{
+    struct input input = {.evidence = evidence, .answer.ok = true};
+    int malformed = envelope_parse(bytes, &input.envelope);
+    int r = malformed ? refuse(&input, envelope_outcome_text(malformed)) : feed(&input);
+    if (r != 0) {
+        input.answer.ok = false;
+        input.answer.reason = reason_make(REASON_RECORD_NOT_WRITTEN, strerror(-r));
+    }
+    arena_deinit(&input.arena);
+    *ret_answer = input.answer;
+    return r;
+}
+
+// --- upstream results ---
+
+// Converts a result or a skip record to an upstream result.
+static struct shown_result result_of(const struct event_row *row)
+{
+    const struct ledger_occurrence *occurrence = row_occurrence(row);
+    struct shown_result end = {.signer = row->signer,
+                               .end = {.occurrence = occurrence_id_of(occurrence),
+                                       .due_ms = occurrence->due_ms,
+                                       .cause = occurrence->cause,
+                                       .status = row_status(row),
+                                       .ended_ms = row_written_ms(row)}};
+    memcpy(end.job, occurrence->job, sizeof end.job);
+    if (row->kind == EVENT_ROW_RESULT)
+        end.run = row->is.result.run;
+    return end;
+}
+
+// Decodes row `index` of the envelope. Returns NULL, or why it is unusable. Rollout tasks cannot be
+// distinguished from per-node runs here; the core excludes them.
+static const char *read_result(const struct envelope *envelope, size_t index, struct shown_result *ret_end)
+{
+    CLEANUP(arena_deinit) struct arena arena = {0};
+    struct row_list list;
+    struct event_row row = {.signer = envelope->signer};
+    const char *problem = "the upstream result is malformed";
+    if (row_list_decode(envelope, &arena, &list) == 0 && index < list.count) {
+        row_list_get(&list, index, &row);
+        problem = parts_place_of(&row_occurrence(&row)->target).number
+                      ? "the result covers only one task of a run"
+                      : NULL;
+    }
+    if (!problem)
+        *ret_end = result_of(&row);
+    return problem;
+}
+
+// Verifies that a current node of the fleet signed an upstream result. Returns NULL, or the reason for
+// refusing it.
+static const char *verify_result(const struct evidence *evidence, const struct frame *frame,
+                                 struct shown_result *ret_end)
+{
+    struct envelope envelope;
+    int malformed = envelope_parse(frame->data, &envelope);
+    if (malformed)
+        return envelope_outcome_text(malformed);
+    if (envelope.kind != ENVELOPE_RESULT && envelope.kind != ENVELOPE_VERDICT)
+        return "the record is not a result or skip record";
+    const struct directory_node *node = evidence_find_node(evidence, &envelope.signer);
+    if (!node)
+        return "the record is not signed by a known node";
+    int outcome = envelope_verify(&envelope, &evidence->pin.fleet, &node->key, NULL);
+    if (outcome)
+        return envelope_outcome_text(outcome);
+    return read_result(&envelope, frame->index, ret_end);
+}
+
+void evidence_add_result(struct evidence *evidence, const struct frame *frame,
+                         struct evidence_answer *ret_answer)
+{
+    struct shown_result end;
+    const char *problem = verify_result(evidence, frame, &end);
+    *ret_answer = (struct evidence_answer){.record = frame->cause, .ok = !problem};
+    if (problem)
+        ret_answer->reason = reason_make(REASON_RECORD_REFUSED, problem);
+    else
+        shown_add_result(&evidence->proofs, &frame->cause, frame->upstream_index, &end);
+}

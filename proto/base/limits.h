@@ -1,0 +1,98 @@
+// limits.h - all limits on input from peers and users, in one place.
+//
+// Limits are checked before memory is allocated. Sizes in bytes end in _SIZE_MAX, counts in _COUNT_MAX, and
+// durations contain _MS.
+#ifndef PROTO_BASE_LIMITS_H
+#define PROTO_BASE_LIMITS_H
+
+enum {
+    // Names of jobs, namespaces, nodes, labels and events match [A-Za-z0-9][A-Za-z0-9._-]{0,62}.
+    LIMIT_NAME_SIZE_MAX = 63,
+    LIMIT_LABEL_VALUE_SIZE_MAX = 63,
+    LIMIT_TEXT_SIZE_MAX = 1024, // reasons, notes, addresses
+
+    // Signed records.
+    LIMIT_RECORD_SIZE_MAX = 64 * 1024, // a complete envelope
+    LIMIT_DEFINITION_SIZE_MAX = 32 * 1024,
+    LIMIT_AUTHORITY_SIZE_MAX = 8 * 1024,
+    LIMIT_AUTHORITY_COUNT_MAX = 4096,
+    LIMIT_KEEP_COUNT_MAX = 400,         // records that one revocation entry can keep valid
+    LIMIT_RUMOUR_RECORD_SIZE_MAX = 900, // larger records are announced, then fetched over a stream
+    LIMIT_ARENA_BASE_SIZE =
+        64 * 1024, // decoding n bytes may allocate 8 n plus this, enough for full lists of tiny items
+
+    // Lists inside records.
+    LIMIT_ROOT_COUNT_MAX = 8,
+    LIMIT_SCOPE_COUNT_MAX = 64,
+    LIMIT_ROLE_COUNT_MAX = 16,
+    LIMIT_KEPT_COUNT_MAX = 3500, // admissions by an expelled node that can stay valid
+    LIMIT_LABEL_COUNT_MAX = 32,
+    LIMIT_ADDRESS_COUNT_MAX = 16,
+    LIMIT_TRIGGER_COUNT_MAX = 16,
+    LIMIT_INSTANT_COUNT_MAX = 64,
+    LIMIT_UPSTREAM_COUNT_MAX = 16, // jobs that one job can depend on
+    LIMIT_BLACKOUT_COUNT_MAX = 16,
+    LIMIT_NOT_NODE_COUNT_MAX = 32,
+    LIMIT_ARGUMENT_COUNT_MAX = 256,
+    LIMIT_ENVIRONMENT_COUNT_MAX = 128,
+    LIMIT_NEED_COUNT_MAX = 16,
+    LIMIT_SETTLED_COUNT_MAX = 16,
+    LIMIT_LIFTED_PAUSE_COUNT_MAX = 64,
+    LIMIT_OPEN_PAUSE_COUNT_MAX = 16,
+    LIMIT_TARGET_COUNT_MAX = 256,
+    LIMIT_VOTER_COUNT_MAX = 15,
+    LIMIT_CRON_SIZE_MAX = 1024,    // a cron expression; typical ones are under 100 bytes
+    LIMIT_TIME_TEXT_SIZE_MAX = 64, // a duration or time as typed by a user
+    LIMIT_LEDGER_ITEM_COUNT_MAX = 64,
+    LIMIT_CLAIM_COUNT_MAX = 60, // due times in one claim
+    LIMIT_COMPARED_JOB_COUNT_MAX = 64,
+    LIMIT_EVENT_DATA_SIZE_MAX = 4096,
+    LIMIT_EVENT_COUNT_MAX = 8192,             // unexpired events
+    LIMIT_CHANGED_NAMES_SIZE_MAX = 4080,      // file names in one watcher report
+    LIMIT_CHANGED_PATHS_SIZE_MAX = 64 * 1024, // file paths passed to a job in KATYDID_FILE
+
+    // Wire.
+    LIMIT_DATAGRAM_SIZE_MAX = 1200,
+    LIMIT_STREAM_FRAME_SIZE_MAX = 64 * 1024,
+    LIMIT_CONTROL_FRAME_SIZE_MAX = 256 * 1024,
+    LIMIT_RUNNER_FRAME_SIZE_MAX = 80 * 1024,
+    LIMIT_CONTROL_CLIENT_COUNT_MAX = 64,
+    LIMIT_STREAM_COUNT_MAX = 256,
+    LIMIT_ACCEPTED_STREAM_COUNT_MAX = 208, // the remaining streams are reserved for outgoing links
+    LIMIT_STREAM_BURST_SIZE = 256 * 1024,  // reply bytes queued on one stream before the peer must read
+    LIMIT_HANDSHAKE_MS = 5000,
+
+    // Files.
+    LIMIT_JOB_FILE_SIZE_MAX = 1024 * 1024,
+    LIMIT_JOB_FILE_DEPTH_MAX = 32,
+    LIMIT_ZONE_FILE_SIZE_MAX = 64 * 1024,
+
+    // Running.
+    LIMIT_OUTPUT_HEAD_SIZE = 64 * 1024,
+    LIMIT_OUTPUT_SIZE_DEFAULT = 1024 * 1024,
+    LIMIT_LOG_SEGMENT_SIZE_MAX = 16 * 1024,
+    LIMIT_RUNNING_COUNT_MAX = 1024,
+    LIMIT_OPEN_COUNT_MAX = 8 * LIMIT_RUNNING_COUNT_MAX, // active runs plus results that are not yet durable
+    LIMIT_PARALLEL_COUNT_MAX = 64,                      // runs of one job on one node
+    LIMIT_GROUP_COUNT_MAX = 10000,                      // largest concurrency limit of a group
+    LIMIT_PERMIT_COUNT_MAX = 256, // permits of one group that one node holds or requests
+    LIMIT_ATTEMPT_MAX = 64,
+    LIMIT_RETRY_COUNT_MAX = LIMIT_ATTEMPT_MAX - 3, // leaves room for the first attempt and two reruns
+
+    // The fleet.
+    LIMIT_MEMBER_COUNT_MAX = 16384,
+    LIMIT_WEIGHT_MAX = 10000, // a node's ownership weight; 100 is typical, 0 never owns jobs
+    LIMIT_JOB_COUNT_MAX = 200000,
+};
+
+#define LIMIT_PERIOD_MS_MIN         1000LL                          // shortest `every` interval
+#define LIMIT_PERIOD_MS_MAX         (10LL * 366 * 24 * 3600 * 1000) // longest interval, time limit or window
+#define LIMIT_JITTER_MS_MAX         (24LL * 3600 * 1000)
+#define LIMIT_WALL_MS_MAX           4102444800000LL * 4 // latest valid time, in the year 2488
+#define LIMIT_PROBE_INTERVAL_MS_MIN 10
+#define LIMIT_PROBE_INTERVAL_MS_MAX (10 * 60 * 1000)
+#define LIMIT_ORDER_MS_MAX          (7LL * 24 * 3600 * 1000) // longest validity of a run request
+#define LIMIT_EVENT_MS_MAX          (24LL * 3600 * 1000)     // longest lifetime of an event
+#define LIMIT_STAMP_AHEAD_MS        60000LL // a new record may be this far ahead of our clock
+
+#endif

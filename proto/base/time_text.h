@@ -1,0 +1,23 @@
+// time_text.h - prints durations and UTC times. The parsers are in the calendar (duration.h, instant.h).
+#ifndef PROTO_BASE_TIME_TEXT_H
+#define PROTO_BASE_TIME_TEXT_H
+
+#include "proto/base/base.h"
+
+enum {
+    DURATION_TEXT_SIZE = 40, // fits the text of any uint64 duration, with its terminator
+    INSTANT_TEXT_SIZE = 40,
+};
+
+// Prints a duration such as "2h30m", "1w" or "0s", omitting zero units and using weeks only for whole weeks.
+// `out` must hold DURATION_TEXT_SIZE bytes. duration_parse reads the text back exactly.
+void duration_print(uint64_t duration_ms, char *out);
+
+// Prints "2027-03-28T01:30:00.250Z". `out` holds INSTANT_TEXT_SIZE.
+void instant_print(int64_t ms, char *out);
+// Clamps a time to the range from 1970 in which the year has four digits in every zone.
+int64_t instant_printable_ms(int64_t ms);
+// Prints "2027-03-28T01:30:00.250" for a printable time plus a UTC offset, and returns the length.
+size_t instant_print_wall(int64_t wall_ms, char *out);
+
+#endif

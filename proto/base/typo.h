@@ -1,0 +1,33 @@
+// typo.h - "did you mean" suggestions: finds the candidate closest to a mistyped word.
+//
+// Uses the optimal string alignment distance (restricted Damerau-Levenshtein; Damerau 1964): an insertion,
+// deletion, substitution or swap of adjacent letters costs one. Case is ignored.
+#ifndef PROTO_BASE_TYPO_H
+#define PROTO_BASE_TYPO_H
+
+#include <stddef.h>
+
+enum {
+    TYPO_WORD_SIZE_MAX = 40, // longer words get no suggestion
+    TYPO_HINT_ROOM = 96,
+};
+
+struct typo {                           // set `typed` and zero the other fields
+    const char *typed;                  // borrowed
+    char meant[TYPO_WORD_SIZE_MAX + 1]; // best candidate so far, or "" if none is close enough
+    size_t distance;                    // edit distance of `meant`
+};
+
+struct typo_hint {
+    char text[TYPO_HINT_ROOM];
+};
+
+// Returns the edit distance between two words, or SIZE_MAX if one is too long.
+size_t typo_distance(const char *a, const char *b);
+// Considers a candidate. It must be within a third of the typed word's length (at least 1); on a tie the
+// first one wins.
+void typo_offer(struct typo *typo, const char *word);
+// Returns a hint such as "did you mean backup?", or `otherwise` if no candidate is close.
+struct typo_hint typo_hint(const struct typo *typo, const char *otherwise);
+
+#endif

@@ -1,0 +1,426 @@
+// control.h - the control protocol: requests from the command line and the agent's replies. This is the
+// agent's only API.
+//
+// Messages go over the Unix socket DIR/control as a u32 length and a body of at most
+// LIMIT_CONTROL_FRAME_SIZE_MAX. A request is answered by a sequence of replies; the final one has `last` set
+// and carries the exit status. The agent never signs for an operator: changes arrive as signed records
+// (CONTROL_PUT). Decoding follows proto/record/authority.h. Times are Unix milliseconds, with 0 for none; absent
+// texts are "", never NULL.
+#ifndef PROTO_LOCAL_CONTROL_H
+#define PROTO_LOCAL_CONTROL_H
+
+#include "proto/record/authority.h"
+#include "proto/record/ledger.h"
+#include "proto/record/member.h"
+
+enum {
+    CONTROL_MALFORMED = 1,
+    CONTROL_RECORD_COUNT_MAX = 512, // records per put; verifying them blocks the agent
+    CONTROL_NAME_COUNT_MAX = 512,
+    CONTROL_NEXT_TIME_COUNT = 5,
+};
+
+enum control_request_kind {
+    CONTROL_STATUS = 1,
+    CONTROL_MEMBERS,
+    CONTROL_AUTHORITY, // reply.record for genesis, authority entries from from_number on, then node records
+    // Stores signed records, with one reply.put each. With `follow` the reply is immediate; the reply to a
+    // later put without it means that all are durable
+    CONTROL_PUT,
+    // Lists jobs by name as reply.job, filtered by `search`, `failed`, `paused`, `conflicts`, `node` and
+    // `after`. With at_ms, lists those due by then, soonest first. With `limit`, ends with reply.tally. With
+    // `names`, returns only the signed records of those jobs, in that order.
+    CONTROL_JOBS,
+    CONTROL_JOB, // one job; for a deleted job, only its incarnation
+    // Lists runs as reply.run, newest first. With until_ms, returns one page of that window: all due times
+    // after the final reply's next_ms, which is the until_ms of the next page. Ranges are cut to fit the
+    // page, and `limit` is only its approximate size.
+    CONTROL_RUNS,
+    CONTROL_LOGS, // output of `run`, or of the last run of `job`; for a fan-out run, reply.run per task
+    CONTROL_WHY,  // reply.why, then reply.run per task and reply.story per event-log entry
+    // Returns reply.owner for `job`, assuming that the nodes in `names` are dead. Without a job, does so for
+    // each job that those nodes own (paged by `limit` and `after`; with `failed`, only jobs that no node
+    // could take over), then sends reply.tally.
+    CONTROL_OWNER,
+    CONTROL_DRAIN,
+    CONTROL_LEAVE,
+    CONTROL_WAIT, // waits for the run of request `run` (a record id) to end; reply.run for it and its tasks
+    CONTROL_CLOCK_TRUST, // marks this node's clock as trusted; `undo` reverts that
+    CONTROL_EMIT, // emits event `job`, signed by this node, with expiry at_ms and data records[0]; reply.put
+    // reply.record (id, then envelope) for each record in effect from the signer with id `run`
+    CONTROL_SIGNED,
+    CONTROL_INVITES, // reply.record for each invite that is still usable
+    CONTROL_REJOIN,  // contacts the fleet at the addresses in `names`
+    // For each node, or those in `names`: reply.queue, then reply.turn for its first `limit` runs (of `job`,
+    // if set), running ones first and the rest in queue order
+    CONTROL_QUEUE,
+    // Exports data as reply.record: the table without run requests; with `job`, `limit` due times of its
+    // history; with `run` as well, `limit` output segments starting at from_number.
+    CONTROL_BACKUP,
+    CONTROL_LOOK, // preflight check of `job` on its other nodes; reply.story per problem
+    // Lists up to `limit` event-log entries from since_ms to until_ms as reply.story, oldest first. The final
+    // reply's next_ms is the since_ms of the next page.
+    CONTROL_STORY,
+    // Streams without end: reply.watch at once, then reply.run, reply.member and reply.job for changes
+    // anywhere in the fleet.
+    CONTROL_WATCH,
+    CONTROL_METRICS, // reply.meter per node, then reply.standing per job unless `without_jobs`
+};
+
+// Returns true if members of the agent's --group may make this request: it only reads, or only submits signed
+// records. All other requests act as the node and are reserved for the agent's own user.
+bool control_is_unprivileged(enum control_request_kind kind);
+
+struct control_request {
+    enum control_request_kind kind;
+    const char *job; // "namespace/name", or ""
+    const char *run; // hexadecimal id or prefix, or ""
+    const struct bytes *records;
+    size_t record_count;
+    int64_t since_ms, until_ms;
+    int64_t at_ms;
+    uint32_t limit; // 0 selects the default
+    bool failed, duplicates, follow, undo, now, erase, local;
+    const char *const *names;
+    size_t name_count;
+    uint64_t from_number;
+    const char *search, *node, *after; // may be NULL
+    bool conflicts, paused, keepers;
+    bool without_jobs;
+};
+
+enum control_state { CONTROL_ALIVE, CONTROL_SUSPECT, CONTROL_DEAD, CONTROL_LEFT, CONTROL_UNHEARD };
+
+enum control_topic { // the subject of a health finding
+    CONTROL_OF_FLEET,
+    CONTROL_OF_NODE,
+    CONTROL_OF_CLONE,
+    CONTROL_OF_JOB,
+    CONTROL_OF_CHANNEL,
+    CONTROL_OF_OPERATOR,
+    CONTROL_OF_MORE,
+};
+
+struct control_problem {
+    enum control_topic matter;
+    const char *subject;
+    const char *text; // a packed reason: REASON_FINDING_*
+};
+
+struct control_status {
+    struct node_id node;
+    const char *node_name;
+    struct fleet_id fleet;
+    const char *fleet_name;
+    const char *version;
+    uint64_t stamp;
+    int64_t wall_ms;
+    uint64_t authority_number;
+    struct hash authority_head;
+    uint32_t members_alive, members_suspect, members_dead;
+    uint32_t jobs, jobs_paused, jobs_owned, running, queued;
+    bool takes_work, drained, clock_trusted;
+    bool isolated;            // no other node responds to this one
+    bool is_clone;            // this node is a clone of one that runs elsewhere
+    const char *clock_reason; // packed reason why the clock is not trusted
+    uint32_t clock_error_ms;  // estimated clock error, or 0 if unknown
+    uint32_t clock_peers;     // number of peer clocks compared with ours
+    int64_t clock_offset_ms;  // offset from the median of the peer clocks
+    enum member_confined confined;
+    enum member_storage storage;
+    uint64_t generation;
+    uint64_t up_ms;
+    const char *const *listen; // addresses
+    size_t listen_count;
+    const char *const *problems; // packed reasons for everything that needs attention
+    size_t problem_count;
+    const struct control_problem *findings; // the same problems, each with its subject
+    size_t finding_count;
+    struct hash table_digest;
+    uint64_t repair_bytes; // table bytes sent by repair since start
+    uint64_t rejected;     // records and packets rejected since start
+    uint32_t records;
+};
+
+struct control_member {
+    struct node_id node;
+    const char *name;
+    enum control_state state;
+    const char *address;
+    struct labels labels;
+    bool self, takes_work, clock_trusted, clock_known;
+    bool isolated;    // set only for the local node
+    bool is_tcp_only; // the node answers pings over TCP but no longer over UDP
+    bool lacks_zones; // the node lacks all zone data, or a zone that a job uses
+    int64_t clock_offset_ms;
+    enum member_confined confined;
+    const char *version;
+    uint64_t generation;
+    uint64_t silent_ms;        // time since the node was last heard from
+    struct resources capacity; // empty if the node has not announced any
+    const char *clone_address; // address of a passive clone of the node, or ""
+};
+
+struct control_job {
+    const char *job;
+    uint64_t life, version;
+    bool paused, running;
+    struct bytes definition; // the signed envelope; clients must verify it
+    const char *owner;       // node name, or "" if unknown
+    const char *const *keepers;
+    size_t keeper_count;
+    int64_t next_ms;
+    int64_t last_due_ms;
+    enum ledger_status last_status;
+    const struct bytes *conflicts; // envelopes
+    size_t conflict_count;
+    const struct bytes *pauses; // envelopes
+    size_t pause_count;
+    const char *problem;          // why the job cannot run, or ""
+    const char *when, *where;     // schedule and placement as text; empty for a query by `names`
+    uint32_t conflict_total;      // number of conflicts, even if `conflicts` is omitted
+    const int64_t *next_times_ms; // set only for CONTROL_JOB
+    size_t next_time_count;
+    bool needs_attention; // the last run failed, or the job has a problem other than a blackout
+};
+
+struct control_run { // one row per run, due time or range of due times
+    const char *job;
+    struct run_id run;
+    bool has_run;
+    int64_t due_ms;
+    uint64_t jitter_ms;  // planned delay after the due time, or 0 if none or unknown
+    int64_t last_due_ms; // last due time of a range
+    uint64_t count;      // number of due times in the range
+    uint64_t step_ms;
+    uint32_t attempt;
+    const char *owner;
+    const char *node;
+    enum ledger_status status;
+    const char *reason;
+    int64_t claimed_ms, started_ms, ended_ms;
+    int32_t exit_code, signal;
+    uint32_t copies;
+    uint32_t duplicate_count; // number of extra times that the due time ran
+    bool is_duplicate;
+    struct run_id duplicate_of;
+    uint64_t output_bytes;
+    uint16_t trigger;         // index in the definition, or 0xffff for a manual run
+    const char *trigger_text; // the trigger as text, or "" for a manual run or retired schedule
+    struct hash cause;
+    struct ledger_usage usage;
+    // For fan-out runs (proto/record/spread.h):
+    uint32_t part_count;   // number of known tasks of a fan-out run, or 0 for other runs
+    bool is_part;          // this is a task of the preceding fan-out run
+    uint32_t part_number;  // task number from 1, or 0 if not numbered
+    const char *part_text; // label of a task, such as "shard 3/8", or "" if not a task
+};
+
+struct control_log {
+    struct run_id run;
+    uint64_t offset;
+    uint8_t stream; // 1 stdout, 2 stderr, 0 a note from the agent
+    int64_t at_ms;
+    struct bytes data;
+};
+
+enum control_story_kind {
+    CONTROL_STORY_OTHER,
+    CONTROL_STORY_TAKEOVER, // `node` took over `job` from an earlier owner
+    CONTROL_STORY_STARTED,  // the agent on `node` started
+    CONTROL_STORY_LOST,     // `node` declared `about` dead, after a failure or a partition
+    CONTROL_STORY_LEFT,     // `node` learned that `about` has left
+    CONTROL_STORY_BACK,     // `node` can reach `about` again
+};
+
+struct control_story {
+    int64_t at_ms;
+    uint64_t stamp;
+    const char *node;
+    const char *what; // a packed reason
+    const char *job;
+    enum control_story_kind kind;
+    const char *about; // the other node involved
+    bool is_internal;  // routine; `why` shows it only with --all
+};
+
+struct control_why {
+    const char *job;
+    bool is_due; // false if due_ms is not a due time; before_ms and after_ms are then the nearest ones
+    int64_t due_ms, before_ms, after_ms;
+    enum ledger_status status;
+    const char *reason;
+    const char *owner;
+    const char *node;
+    struct run_id run;
+    bool has_run;
+    uint16_t trigger; // as in struct control_run
+    const char *trigger_text;
+};
+
+enum control_put_outcome {
+    CONTROL_PUT_ADDED = 1,
+    CONTROL_PUT_KNOWN,
+    CONTROL_PUT_REFUSED, // `text` gives the cause and the next step
+};
+
+struct control_put {
+    struct hash record;
+    enum control_put_outcome outcome;
+    const char *text;
+};
+
+struct control_owner {
+    const char *job;
+    const char *owner;
+    const char *const *keepers;
+    size_t keeper_count;
+    bool is_per_node; // each matching node runs the job itself, so there is no takeover
+};
+
+struct control_tally {
+    uint32_t job_count;    // total number of jobs
+    uint32_t match_count;  // jobs that match the filters, ignoring `limit` and `after`
+    uint32_t orphan_count; // for CONTROL_OWNER, jobs that no other node may run
+};
+
+struct control_watch {
+    int64_t wall_ms;
+    uint64_t dropped_count; // events dropped since the previous reply.watch
+};
+
+struct control_queue { // the run queue of one node
+    const char *node;
+    const char *discipline; // queue discipline as text, such as "round-robin:1s"
+    bool is_own;            // the discipline was set on this node, not fleet-wide
+    struct resources capacity, used;
+    uint32_t running, frozen, waiting;
+    uint32_t jobs_owned;
+};
+
+enum control_queue_state { CONTROL_WAITING, CONTROL_RUNNING, CONTROL_FROZEN };
+enum control_length { CONTROL_LENGTH_UNKNOWN, CONTROL_LENGTH_STATED, CONTROL_LENGTH_LEARNT };
+
+struct control_queue_entry { // one entry in a node's run queue
+    const char *node;
+    const char *job;
+    struct run_id run;
+    enum control_queue_state state;
+    uint32_t priority;
+    int64_t due_ms;
+    uint64_t waited_ms, ran_ms, frozen_ms; // times accumulated so far
+    uint64_t length_ms, spread_ms;         // expected duration and its uncertainty
+    enum control_length length_from;
+    int64_t start_ms, end_ms; // predicted times (actual start once running), or 0 if too far ahead
+    bool is_guess;            // the prediction depends on an unknown duration
+    const char *behind;       // job whose run must end first, or "" if none or too far ahead
+    uint32_t behind_priority;
+    char group[NAME_ROOM]; // concurrency group whose permit the run waits for (`behind` holds one), or ""
+    uint32_t group_limit, group_held;
+    char group_awaited[NAME_ROOM]; // node that must reply before any permit is granted, or ""
+};
+
+struct control_count { // see proto/local/metrics.h
+    enum ledger_status outcome;
+    const char *reason;
+    uint64_t count;
+};
+
+struct control_traffic {
+    const char *name; // name of the traffic class
+    uint64_t sent_bytes, received_bytes;
+};
+
+struct control_meter { // metrics of one node; counters start with its network process
+    const char *node;
+    enum control_state state; // as seen by the queried node
+    const char *version;
+    bool answered; // false: the node is offline, slow or does not support the query
+    bool takes_work, clock_trusted;
+    uint64_t up_ms;
+    int64_t clock_offset_ms; // offset from the median of the other clocks
+    uint32_t members_alive, members_suspect, members_dead;
+    uint32_t jobs_owned, running, waiting;
+    enum member_storage storage;
+    uint64_t storage_bytes, storage_max_bytes, disk_free_bytes; // all 0 if not yet measured
+    uint64_t takeovers, rejected;
+    const struct control_count *outcomes; // counts of the outcomes that have occurred
+    size_t outcome_count;
+    const uint64_t *late_counts; // histogram of start delays, with buckets meter_bounds_ms
+    size_t late_bucket_count;
+    uint64_t late_sum_ms;
+    const struct control_traffic *traffic;
+    size_t traffic_count;
+};
+
+struct control_job_health { // health of one job; times as in node/core/alerts/job_health.h
+    const char *job;
+    bool paused;
+    bool known;              // a replica of the job has reported the fields below
+    uint32_t failing;        // 0 or 1; for a per-node job, the number of failing nodes
+    int64_t last_success_ms; // for a per-node job, the oldest among its nodes
+    int64_t last_failure_ms;
+    enum ledger_status last_failure;
+};
+
+enum control_reply_kind {
+    CONTROL_REPLY_END = 1, // has only `last`, `exit_status` and `text`
+    CONTROL_REPLY_STATUS,
+    CONTROL_REPLY_MEMBER,
+    CONTROL_REPLY_RECORD,
+    CONTROL_REPLY_PUT,
+    CONTROL_REPLY_JOB,
+    CONTROL_REPLY_RUN,
+    CONTROL_REPLY_LOG,
+    CONTROL_REPLY_WHY,
+    CONTROL_REPLY_STORY,
+    CONTROL_REPLY_OWNER,
+    CONTROL_REPLY_QUEUE,
+    CONTROL_REPLY_TURN,
+    CONTROL_REPLY_TALLY,
+    CONTROL_REPLY_WATCH,
+    CONTROL_REPLY_METER,
+    CONTROL_REPLY_STANDING,
+};
+enum { CONTROL_REPLY_KIND_MAX = CONTROL_REPLY_STANDING };
+
+struct control_reply {
+    enum control_reply_kind kind;
+    bool last;
+    uint32_t exit_status; // as in node/cli/command.h
+    const char *text;
+    bool complete;
+    const char *const *unreachable; // node names
+    size_t unreachable_count;
+    int64_t next_ms; // start of the next page of a time window
+    union {          // selected by `kind`
+        struct control_status status;
+        struct control_member member;
+        struct bytes record;
+        struct control_put put;
+        struct control_job job;
+        struct control_run run;
+        struct control_log log;
+        struct control_why why;
+        struct control_story story;
+        struct control_owner owner;
+        struct control_queue queue;
+        struct control_queue_entry turn;
+        struct control_tally tally;
+        struct control_watch watch;
+        struct control_meter meter;
+        struct control_job_health standing;
+    } is;
+};
+
+int control_request_decode(struct bytes message, struct arena *arena,
+                           struct control_request *ret) WARN_UNUSED;
+void control_request_encode(const struct control_request *request, struct buffer *out);
+int control_reply_decode(struct bytes message, struct arena *arena, struct control_reply *ret) WARN_UNUSED;
+void control_reply_encode(const struct control_reply *reply, struct buffer *out);
+
+// Returns how long the command ran, not counting the time it was frozen; -1 if the run has not both started
+// and ended, or if the row is a range of due times.
+int64_t control_run_took_ms(const struct control_run *run);
+
+#endif

@@ -1,0 +1,253 @@
+#include "proto/local/runner_frame.h"
+
+#include <string.h>
+
+#include "proto/codec/wire.h"
+
+enum {
+    RULE_MAX = FRAME_RULE_PENDING,
+    SIGNAL_MAX = 127,
+};
+
+// ---- frame fields: each function both encodes and decodes ----
+
+static void wall(struct wire *wire, int64_t *member_ms)
+{
+    WIRE_NUMBER(wire, *member_ms, 8);
+    wire_check(wire, *member_ms >= 0 && *member_ms <= LIMIT_WALL_MS_MAX);
+}
+
+static void text(struct wire *wire, char *member, size_t capacity)
+{
+    uint8_t size = wire->out ? (uint8_t)strlen(member) : 0;
+    assert(!wire->out || strlen(member) < capacity);
+    WIRE_NUMBER(wire, size, 1);
+    wire_check(wire, size < capacity);
+    if (wire->failed)
+        return;
+    wire_bytes(wire, member, size);
+    wire_check(wire, memchr(member, '\0', size) == NULL);
+}
+
+static void run(struct wire *wire, struct frame *frame)
+{
+    WIRE_BYTES(wire, frame->run.b);
+}
+
+// One byte for the kind of target; the shard number and count follow for a numbered task only.
+static void target(struct wire *wire, struct frame_start *start)
+{
+    enum { ANY_NODE, THIS_NODE, NUMBERED };
+    struct parts_place *part = &start->part;
+    uint8_t kind = part->number ? NUMBERED : start->targeted ? THIS_NODE : ANY_NODE;
+    WIRE_NUMBER(wire, kind, 1);
+    wire_check(wire, kind <= NUMBERED);
+    if (!wire->out)
+        start->targeted = kind == THIS_NODE;
+    if (kind != NUMBERED)
+        return;
+    WIRE_NUMBER(wire, part->number, 2);
+    WIRE_NUMBER(wire, part->count, 2);
+    wire_check(wire, part->number && part->number <= part->count && part->count <= PARTS_COUNT_MAX);
+}
+
+static void start(struct wire *wire, struct frame *frame)
+{
+    struct frame_start *start = &frame->start;
+    WIRE_BYTES(wire, start->definition.b);
+    WIRE_NUMBER(wire, start->trigger, 2);
+    target(wire, start);
+    wall(wire, &start->due_ms);
+    WIRE_NUMBER(wire, start->cause, 1);
+    WIRE_BYTES(wire, start->cause_record.b);
+    WIRE_NUMBER(wire, start->member.change, 1);
+    WIRE_BYTES(wire, start->member.node.b);
+    WIRE_NUMBER(wire, start->member.generation, 8);
+    WIRE_NUMBER(wire, start->member.incarnation, 8);
+    WIRE_NUMBER(wire, start->attempt, 2);
+    WIRE_NUMBER(wire, start->generation, 8);
+    WIRE_NUMBER(wire, start->sent_boottime_ns, 8);
+    wire_check(wire, start->trigger < LIMIT_TRIGGER_COUNT_MAX || start->trigger == FRAME_TRIGGER_MANUAL);
+    wire_check(wire, start->cause >= FRAME_SCHEDULED && start->cause < FRAME_CAUSE_COUNT);
+    wire_check(wire, start->attempt > 0);
+}
+
+static void record(struct wire *wire, struct frame *frame)
+{
+    WIRE_BYTES(wire, frame->record.b);
+}
+
+static void cause(struct wire *wire, struct frame *frame)
+{
+    WIRE_BYTES(wire, frame->cause.b);
+}
+
+static void preflight(struct wire *wire, struct frame *frame)
+{
+    WIRE_BYTES(wire, frame->preflight.definition.b);
+    WIRE_BYTES(wire, frame->preflight.requester.b);
+    WIRE_NUMBER(wire, frame->preflight.number, 8);
+}
+
+static void accepts_starts(struct wire *wire, struct frame *frame)
+{
+    wire_bool(wire, &frame->accepts_starts);
+}
+
+static void ok(struct wire *wire, struct frame *frame)
+{
+    wire_bool(wire, &frame->ok);
+}
+
+static void rule(struct wire *wire, struct frame *frame)
+{
+    WIRE_NUMBER(wire, frame->rule, 1);
+    wire_check(wire, frame->rule <= RULE_MAX);
+}
+
+static void reason(struct wire *wire, struct frame *frame)
+{
+    text(wire, frame->reason, sizeof frame->reason);
+}
+
+static void process(struct wire *wire, struct frame *frame)
+{
+    WIRE_NUMBER(wire, frame->pid, 4);
+    wall(wire, &frame->started_ms);
+    wire_check(wire, frame->pid >= 0);
+}
+
+static void end(struct wire *wire, struct frame *frame)
+{
+    wall(wire, &frame->ended_ms);
+    WIRE_NUMBER(wire, frame->status, 1);
+    WIRE_NUMBER(wire, frame->exit_code, 4);
+    WIRE_NUMBER(wire, frame->signal, 4);
+    WIRE_NUMBER(wire, frame->user_ms, 8);
+    WIRE_NUMBER(wire, frame->system_ms, 8);
+    WIRE_NUMBER(wire, frame->memory_bytes, 8);
+    wire_check(wire, frame->status >= LEDGER_LOST && frame->status <= LEDGER_OK);
+    wire_check(wire, frame->exit_code >= -1 && frame->exit_code <= UINT8_MAX);
+    wire_check(wire, frame->signal >= 0 && frame->signal <= SIGNAL_MAX);
+}
+
+static void usage(struct wire *wire, struct frame *frame)
+{
+    WIRE_NUMBER(wire, frame->written_bytes, 8);
+    WIRE_NUMBER(wire, frame->frozen_ms, 8);
+}
+
+static void action(struct wire *wire, struct frame *frame)
+{
+    WIRE_NUMBER(wire, frame->action, 1);
+    wire_check(wire, frame->action >= FRAME_TERM && frame->action <= FRAME_CONTINUE);
+}
+
+// Encodes or decodes the union of `zone`, `build` and `file_change`.
+static void name(struct wire *wire, struct frame *frame)
+{
+    text(wire, frame->zone, sizeof frame->zone);
+}
+
+static void host(struct wire *wire, struct frame *frame)
+{
+    WIRE_BYTES(wire, frame->boot);
+    WIRE_NUMBER(wire, frame->confined, 1);
+    wire_bool(wire, &frame->is_root);
+    WIRE_NUMBER(wire, frame->slots, 2);
+    wire_check(wire, frame->confined <= MEMBER_CONFINED_FULL && frame->slots <= LIMIT_RUNNING_COUNT_MAX);
+}
+
+static void boottime(struct wire *wire, struct frame *frame)
+{
+    WIRE_NUMBER(wire, frame->boottime_ns, 8);
+}
+
+static void item(struct wire *wire, struct frame *frame)
+{
+    WIRE_NUMBER(wire, frame->upstream_index, 1);
+    WIRE_NUMBER(wire, frame->index, 2);
+    wire_check(wire, frame->upstream_index < LIMIT_UPSTREAM_COUNT_MAX &&
+                         frame->index < LIMIT_LEDGER_ITEM_COUNT_MAX);
+}
+
+static void taken(struct wire *wire, struct frame *frame)
+{
+    for (size_t i = 0; i < COUNT_OF(frame->consumed); i++)
+        WIRE_NUMBER(wire, frame->consumed[i], 8);
+}
+
+static void offset(struct wire *wire, struct frame *frame)
+{
+    int64_t *offset_ms = &frame->start.clock_offset_ms;
+    WIRE_NUMBER(wire, *offset_ms, 8);
+    wire_check(wire, *offset_ms >= -LIMIT_WALL_MS_MAX && *offset_ms <= LIMIT_WALL_MS_MAX);
+}
+
+static void data(struct wire *wire, struct frame *frame)
+{
+    wire_rest(wire, &frame->data);
+}
+
+// ---- frames ----
+
+enum { PART_COUNT_MAX = 6 };
+
+// The layout of each frame: its kind byte, followed by these fields in order.
+static void (*const PARTS[FRAME_KIND_COUNT][PART_COUNT_MAX])(struct wire *wire, struct frame *frame) = {
+    [FRAME_HELLO] = {name, host},
+    [FRAME_ZONE] = {name, data},
+    [FRAME_RECORD_ACK] = {record, ok, reason},
+    [FRAME_NEED] = {record},
+    [FRAME_STARTED] = {run, start, process},
+    [FRAME_DENIED] = {run, start, rule, reason},
+    [FRAME_ENDED] = {run, start, reason, process, end, usage},
+    [FRAME_FILE_CHANGED] = {start, name},
+    [FRAME_WATCH] = {start, reason},
+    [FRAME_RUNNING] = {run, start, process, taken},
+    [FRAME_DRAINED] = {run, taken},
+    [FRAME_RECORD] = {data},
+    [FRAME_PROOF] = {cause, item, data},
+    [FRAME_START] = {start, offset},
+    [FRAME_SIGNAL] = {run, action},
+    [FRAME_ENDED_ACK] = {data},
+    [FRAME_SAVED] = {run, taken},
+    [FRAME_ZONE_REQUEST] = {name},
+    [FRAME_RESUME] = {boottime},
+    [FRAME_HEARTBEAT] = {accepts_starts},
+    [FRAME_PREFLIGHT] = {preflight, reason},
+};
+
+static void transcode(struct wire *wire, struct frame *frame)
+{
+    for (size_t i = 0; i < PART_COUNT_MAX && PARTS[frame->kind][i] && !wire->failed; i++)
+        PARTS[frame->kind][i](wire, frame);
+}
+
+int frame_decode(struct bytes input, struct frame *ret_frame)
+{
+    struct wire wire = wire_reading(input);
+    struct frame frame = {0};
+    WIRE_NUMBER(&wire, frame.kind, 1);
+    if (input.size > LIMIT_RUNNER_FRAME_SIZE_MAX || frame.kind == 0 || frame.kind >= FRAME_KIND_COUNT)
+        return FRAME_MALFORMED;
+    transcode(&wire, &frame);
+    if (!wire_is_done(&wire))
+        return FRAME_MALFORMED;
+    *ret_frame = frame;
+    return 0;
+}
+
+void frame_encode(const struct frame *frame, struct buffer *out)
+{
+    struct wire wire = wire_writing(out);
+    assert(frame->kind > 0 && frame->kind < FRAME_KIND_COUNT);
+    buffer_add_u8(out, (uint8_t)frame->kind);
+    transcode(&wire, (struct frame *)(uintptr_t)frame); // dropping const is safe, because encoding only reads
+}
+
+const struct run_id *frame_acknowledged(const struct frame *frame, size_t *ret_count)
+{
+    *ret_count = frame->data.size / sizeof(struct run_id);
+    return (const struct run_id *)frame->data.data;
+}

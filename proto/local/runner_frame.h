@@ -1,0 +1,179 @@
+// runner_frame.h - the IPC protocol between the runner and the network process, one frame per message.
+//
+// Frames go over a SOCK_SEQPACKET pair in a fixed little-endian layout; protobuf is avoided to keep the
+// runner's parser trivial. A START names a signed definition and a due time but no command, user, path or
+// environment, so the network process cannot make the runner execute anything else. Decoding checks only
+// sizes and ranges, and returns FRAME_MALFORMED on failure.
+//
+// The runner sends first: HELLO, then RUNNING for each run that it still holds and ENDED for each
+// unacknowledged result. Both sides then send HEARTBEAT every second. A run gets one STARTED; it gets only
+// ENDED if its command could not be executed, ended quickly without output, or was lost with an earlier
+// runner.
+// Output stays in a run's pipes until it is on disk. The network process peeks at the pipes, sends
+// FRAME_SAVED, and peeks again only after FRAME_DRAINED. Both sides thus agree on the offsets, and a
+// restarted network process finds the remaining output. After the runner was suspended, its HEARTBEAT has
+// accepts_starts = false, and runner rule 0 denies every START until a RESUME that was sent after the
+// suspension.
+#ifndef PROTO_LOCAL_RUNNER_FRAME_H
+#define PROTO_LOCAL_RUNNER_FRAME_H
+
+#include "proto/base/ids.h"
+#include "proto/record/ledger.h"
+#include "proto/base/limits.h"
+#include "proto/record/member.h"
+#include "proto/record/spread.h"
+
+enum {
+    FRAME_MALFORMED = 1,
+};
+
+enum frame_kind {
+    // runner -> network process
+    FRAME_HELLO = 1,
+    FRAME_ZONE,       // reply to FRAME_ZONE_REQUEST, resent whenever the file changes
+    FRAME_RECORD_ACK, // whether a RECORD was accepted
+    FRAME_NEED,       // requests a missing record
+    FRAME_STARTED,    // carries the read ends of stdout and stderr
+    FRAME_DENIED,
+    FRAME_ENDED,        // repeated until ENDED_ACK
+    FRAME_FILE_CHANGED, // a watched file changed; `start` names the definition, trigger and token
+    FRAME_WATCH,        // status of the file watcher for the trigger in `start`; `reason` is "" if it works
+    FRAME_RUNNING,      // sent for each live run after the network process restarts; carries the pipes
+    FRAME_DRAINED,      // reply to FRAME_SAVED
+    // network process -> runner
+    FRAME_RECORD,
+    FRAME_PROOF, // an upstream result that justifies a dependency-triggered start
+    FRAME_START,
+    FRAME_SIGNAL,
+    FRAME_ENDED_ACK, // acknowledges up to FRAME_ACK_COUNT_MAX results
+    FRAME_SAVED,     // output up to these offsets is on disk and can be drained from the pipes
+    FRAME_ZONE_REQUEST,
+    FRAME_RESUME, // jobs were taken over again after a suspension, so starts may resume
+    // Sent in both directions every second; the runner also sends one whenever accepts_starts changes.
+    FRAME_HEARTBEAT,
+    // A preflight check, in both directions. The reply repeats `preflight`; its `reason` is empty if the job
+    // could start.
+    FRAME_PREFLIGHT,
+    FRAME_KIND_COUNT,
+};
+
+enum frame_cause {
+    FRAME_SCHEDULED = 1,
+    FRAME_QUEUED, // was due earlier, and waited for a slot or a previous run
+    FRAME_MANUAL,
+    FRAME_EVENT,
+    FRAME_UPSTREAM,
+    FRAME_CATCH_UP,
+    FRAME_RETRY,
+    FRAME_BOOT,
+    FRAME_MEMBER,
+    FRAME_FILE,
+    FRAME_BACKFILL, // a past due time, run on request
+    FRAME_CAUSE_COUNT,
+};
+
+// A membership change, as observed by the job's owner.
+struct frame_member {
+    uint8_t change; // enum definition_member_change, or 0 for none
+    struct node_id node;
+    uint64_t generation, incarnation;
+};
+
+enum {
+    FRAME_TRIGGER_MANUAL = 0xffff, // trigger index of a manual run; equals OCCURRENCE_ORDER
+};
+
+// Runner rules 9 to 11, which deny a start because of the job's conditions (proto/record/conditions.h).
+enum {
+    FRAME_RULE_NOT_NOW = 9, // a condition is not met; the reason includes the reading
+    FRAME_RULE_NO_SENSOR,   // this machine lacks a required sensor
+    FRAME_RULE_PENDING,     // a condition is still being evaluated; resend START soon
+};
+
+// Pseudo zone name that requests the start of tzdata.zi, which holds the zone data version.
+#define FRAME_ZONE_VERSION "+VERSION"
+
+struct frame_start {
+    struct hash definition;  // record id
+    uint16_t trigger;        // index in the definition, or FRAME_TRIGGER_MANUAL
+    bool targeted;           // the occurrence targets this specific node
+    struct parts_place part; // shard to run; its number is 0 if the job has no shards
+    int64_t due_ms;          // nominal due time, or 0 for a manual run
+    enum frame_cause cause;
+    struct hash cause_record;   // id of the run request or event, hash of another cause, or zero
+    struct frame_member member; // for a membership trigger, the change that cause_record hashes
+    uint16_t attempt;           // 1, 2, ...
+    uint64_t generation;
+    uint64_t sent_boottime_ns; // clock_boottime_ns() when sent
+    // Encoded only in START: the network process's estimate of this machine's clock error.
+    int64_t clock_offset_ms; // true time minus local time, or 0 if the clock is right
+};
+
+// A preflight check that another node requested. The runner returns it unchanged with the result.
+struct frame_preflight {
+    struct hash definition; // record id
+    struct node_id requester;
+    uint64_t number; // sequence number of the requester's query
+};
+
+enum frame_signal {
+    FRAME_TERM = 1, // SIGTERM, then SIGKILL after the job's grace period
+    FRAME_KILL,
+    FRAME_STOP, // freezes the run and its time limit; undone by TERM or if the network process exits
+    FRAME_CONTINUE,
+};
+
+enum {
+    FRAME_REASON_ROOM = 160,
+    FRAME_NAME_ROOM = 2 * NAME_ROOM,
+    FRAME_ACK_COUNT_MAX = 1024,
+};
+
+struct frame {
+    enum frame_kind kind;
+    // STARTED DENIED ENDED RUNNING DRAINED SIGNAL SAVED; zero in a DENIED if the definition is unknown
+    struct run_id run;
+    struct frame_start start;         // START; echoed in STARTED DENIED ENDED RUNNING
+    struct frame_preflight preflight; // PREFLIGHT
+    struct hash record;               // RECORD_ACK NEED: record id
+    struct hash cause;                // PROOF: the cause that the upstream result belongs to
+    uint8_t upstream_index;           // PROOF: index of the upstream job in the trigger
+    uint16_t index;                   // PROOF: index of the item in the record
+    bool ok;                          // RECORD_ACK: the record was accepted
+    bool accepts_starts;              // HEARTBEAT of the runner
+    uint8_t rule;                     // DENIED: number of the runner rule; 0 if stale or shutting down
+    char reason[FRAME_REASON_ROOM];   // RECORD_ACK DENIED ENDED WATCH PREFLIGHT: packed reason, or ""
+    int32_t pid;                      // STARTED RUNNING
+    int64_t started_ms;               // STARTED RUNNING ENDED: wall time of the start
+    uint64_t consumed[2];             // RUNNING DRAINED SAVED: bytes consumed from stdout and stderr so far
+    int64_t ended_ms;                 // ENDED
+    enum ledger_status status;        // ENDED: ok failed timeout cancelled lost
+    int32_t exit_code;                // ENDED: exit code, or -1 if none
+    int32_t signal;                   // ENDED: signal that ended the command, or 0
+    uint64_t user_ms, system_ms, memory_bytes; // ENDED
+    uint64_t written_bytes, frozen_ms;         // ENDED
+    enum frame_signal action;                  // SIGNAL
+    union {                                    // one text; the kind selects the member
+        char zone[FRAME_NAME_ROOM];            // ZONE ZONE_REQUEST: name of the time zone
+        char build[FRAME_NAME_ROOM];           // HELLO: version of the runner
+        char file_change[FRAME_NAME_ROOM];     // FILE_CHANGED: description of the change, for the event log
+    };
+    uint8_t boot[16];     // HELLO
+    uint64_t boottime_ns; // RESUME: clock_boottime_ns() when sent
+    enum member_confined
+        // HELLO: best confinement level that the network process may claim; partial if it shares the runner's
+        // uid
+        confined;
+    bool is_root;   // HELLO: the runner can switch users
+    uint16_t slots; // HELLO: maximum concurrent runs, or 0 if the journal cannot be written
+    // The payload, a view into the frame. RECORD PROOF: an envelope; ZONE: the zone file, empty if there is
+    // none; ENDED_ACK: run ids (see frame_acknowledged).
+    struct bytes data;
+};
+
+int frame_decode(struct bytes input, struct frame *ret_frame) WARN_UNUSED;
+void frame_encode(const struct frame *frame, struct buffer *out);
+// Returns the run ids in an ENDED_ACK
+const struct run_id *frame_acknowledged(const struct frame *frame, size_t *ret_count);
+
+#endif

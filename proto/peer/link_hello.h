@@ -1,0 +1,33 @@
+// link_hello.h - the identity that a node presents when it opens a link: the payload of handshake message 3.
+//
+//     node id 16 | signature 64 | list of records that prove the identity (proto/peer/message.h)
+//
+// The node key signs "katydid-call-1\0" followed by the handshake hash (proto/transport/stream.h), so the signature
+// cannot be replayed on another connection. The handshake proves possession of the datagram key, and the
+// node's keys record binds the two keys. A record that claims another node's datagram key is therefore
+// useless.
+#ifndef PROTO_PEER_LINK_HELLO_H
+#define PROTO_PEER_LINK_HELLO_H
+
+#include "proto/base/bytes.h"
+#include "proto/base/ids.h"
+
+enum {
+    CALLER_MALFORMED = 1,
+    CALLER_HEAD_SIZE = NODE_ID_SIZE + SIGNATURE_SIZE,
+};
+
+struct caller {
+    struct node_id id;
+    struct signature signature;
+    struct bytes records; // a view into the payload
+};
+
+void caller_encode(const struct caller *caller, struct buffer *out);
+int caller_decode(struct bytes payload, struct caller *ret) WARN_UNUSED;
+
+void caller_sign(struct caller *caller, struct bytes stream_hash, const struct secret_key *node);
+bool caller_verify(const struct caller *caller, struct bytes stream_hash,
+                   const struct public_key *node) WARN_UNUSED;
+
+#endif

@@ -1,0 +1,314 @@
+// message.h - the messages that two nodes exchange over a link.
+//
+// The type is the type byte of the stream frame (proto/transport/stream.h). Bodies are little endian; texts and blobs
+// are prefixed with their length, lists with their count. Every count and size is checked against the body
+// (at most LIMIT_STREAM_FRAME_SIZE_MAX) before memory is allocated. Views point into the body. Decoders
+// return 0 or MESSAGE_MALFORMED; a malformed message closes the link.
+//
+// The protocol can be extended in two ways:
+//  - A new field is appended to the body. Decoders ignore trailing bytes. (PROBE, RECONCILE, DETOUR, CLONE,
+//    MEMBERS and DISPATCH end with a payload of another format, which is extended by that format's rules.)
+//  - A new request gets a new type. A node that does not know the type replies with MESSAGE_UNSUPPORTED and
+//    keeps the link open.
+#ifndef PROTO_PEER_MESSAGE_H
+#define PROTO_PEER_MESSAGE_H
+
+#include "proto/base/arena.h"
+#include "proto/base/ids.h"
+#include "proto/record/ledger.h"
+#include "proto/base/limits.h"
+#include "proto/base/name.h"
+
+enum message_type {
+    MESSAGE_RECORDS = 1, // envelopes of kinds 02-23, pushed or requested
+    MESSAGE_WANT,        // requests records by id
+    MESSAGE_AUTHORITY,   // requests the authority log from an entry number on
+    MESSAGE_RECONCILE,   // one step of range reconciliation: topic, bytes
+    MESSAGE_STORE,       // ledger envelopes (kinds 40-45) for the receiver to store
+    MESSAGE_STORED,      // ids of the ledger records that are now durable
+    MESSAGE_OFFER,       // ids of ledger records that the receiver should have; answered by MESSAGE_MISSING
+    MESSAGE_MISSING,     // the offered ids that the sender is missing, possibly none
+    MESSAGE_TAKEOVER,    // announces that the sender takes over jobs under new epochs
+    MESSAGE_TAKEOVER_REPLY, // reply with the sender's state of those jobs, or a higher epoch
+    MESSAGE_UNSUPPORTED,    // reply to a message of an unknown type; never answered itself
+    MESSAGE_REPLY,          // reply to any MESSAGE_QUERY_*
+    MESSAGE_PROBE,          // a gossip packet, sent over the link because UDP failed
+    MESSAGE_PROVISIONAL,    // ledger envelopes to hold until a combined record replaces them
+    MESSAGE_COMPARE,        // ledger digests of jobs that the receiver replicates
+    MESSAGE_COMPARED,       // the jobs whose digests differ
+    MESSAGE_DETOUR,         // data of a link that is relayed through a third node
+    MESSAGE_TWIN,      // between clones with one key: u8 (1 query, 0 reply) | the sender's alive envelope
+    MESSAGE_MEMBERS,   // member list, each: u16 size | u16 ms since last contact, or 0xffff | alive envelope
+    MESSAGE_DISPATCH,  // remote dispatch of one attempt, between a job's owner and its executor
+    MESSAGE_PERMITS,   // all permits of a group that the sender holds or wants (proto/peer/permit_list.h)
+    MESSAGE_PERMITTED, // the group owner's reply to MESSAGE_PERMITS
+    MESSAGE_HEALTH,    // health of the sender's jobs, for the receiver's alert channels
+    MESSAGE_HEALTH_WANT,  // requests MESSAGE_HEALTH for the named jobs; same layout
+    MESSAGE_WATCH,        // starts, renews or ends a subscription to the receiver's runs
+    MESSAGE_WATCH_EVENTS, // list of encoded control replies (proto/local/control.h) for a subscriber
+    MESSAGE_MEMBERS_WANT, // requests MESSAGE_MEMBERS: u8 is_return_request | u16 count | u64 marks to omit
+    // Queries (struct message_query). The first six read the database: see enum effect_query_kind.
+    MESSAGE_QUERY_RUNS,
+    MESSAGE_QUERY_RUN,
+    MESSAGE_QUERY_DUE,
+    MESSAGE_QUERY_OUTPUT,
+    MESSAGE_QUERY_EVENT_LOG,
+    MESSAGE_QUERY_CAUSE,
+    MESSAGE_QUERY_STATUS,    // last outcome of the jobs that the receiver owns
+    MESSAGE_QUERY_QUEUE,     // running and waiting runs on the receiver
+    MESSAGE_QUERY_PREFLIGHT, // what would prevent a definition from starting on the receiver
+    MESSAGE_QUERY_METRICS,   // one page of metrics
+    MESSAGE_TYPE_COUNT,
+};
+
+bool message_is_known(uint8_t type);
+bool message_is_query(uint8_t type);
+
+enum {
+    MESSAGE_MALFORMED = 1,
+    MESSAGE_LIST_MAX = 1024,
+    MESSAGE_OFFLINE_MAX = 16,
+    MESSAGE_STRETCH_MAX = 16,
+};
+
+struct message_list { // ids or envelopes
+    struct bytes *items;
+    size_t count;
+};
+
+// The body of MESSAGE_RECORDS, MESSAGE_STORE, MESSAGE_PROVISIONAL and MESSAGE_WATCH_EVENTS.
+int message_list_decode(struct bytes body, struct arena *arena, struct message_list *ret) WARN_UNUSED;
+// Encodes as many items as fit in one message, at least one, and returns their number.
+size_t message_list_encode(const struct bytes *items, size_t count, struct buffer *out);
+// The body of MESSAGE_WANT and MESSAGE_STORED: at most MESSAGE_LIST_MAX record ids. *ret_ids points into the
+// body.
+int message_ids_decode(struct bytes body, const struct hash **ret_ids, size_t *ret_count) WARN_UNUSED;
+void message_ids_encode(const struct hash *ids, size_t count, struct buffer *out);
+
+// The body of MESSAGE_UNSUPPORTED is the rejected message's type and the first 8 bytes of its body, padded
+// with zeroes. In a query those bytes are its number, so the requester can stop waiting for the reply.
+struct message_unsupported {
+    uint8_t type;
+    uint64_t number;
+};
+int message_unsupported_decode(struct bytes body, struct message_unsupported *ret) WARN_UNUSED;
+void message_unsupported_encode(uint8_t type, struct bytes rejected_body, struct buffer *out);
+
+// The body of MESSAGE_WATCH: how long the subscription lasts. 0 ends it.
+int message_watch_decode(struct bytes body, uint32_t *ret_lease_ms) WARN_UNUSED;
+void message_watch_encode(uint32_t lease_ms, struct buffer *out);
+
+enum {
+    MESSAGE_DIGEST_SIZE = 8, // short is enough: a forged collision lasts only until the windows move
+    MESSAGE_WINDOW_COUNT = 8,
+    // Age limit of the first window; each next one is four times larger, the last unbounded
+    MESSAGE_WINDOW_MS = 16 * 1024,
+};
+
+// Digests of a job's ledger records, bucketed by age, because most differences between nodes are recent.
+struct message_windows {
+    int64_t from_ms; // records with earlier due times are ignored
+    // Digest of each window's sorted record ids, or zero if empty
+    uint8_t digests[MESSAGE_WINDOW_COUNT][MESSAGE_DIGEST_SIZE];
+};
+
+// Returns the index of the window that contains `at_ms`, with ages measured from `moment_ms`.
+unsigned message_window(int64_t moment_ms, int64_t at_ms);
+void message_digest(struct bytes ids, uint8_t out[MESSAGE_DIGEST_SIZE]);
+
+struct message_compare_job {
+    char job[NAME_JOB_ROOM];
+    int64_t from_ms;
+    uint8_t digest[MESSAGE_DIGEST_SIZE]; // combined digest of all windows
+    uint16_t index;                      // the requester's index for this job
+};
+
+struct message_compare {
+    uint64_t number;                  // request number, chosen by the requester
+    int64_t moment_ms;                // reference time for the windows, independent of the receiver's clock
+    struct message_compare_job *jobs; // in the arena; at most LIMIT_COMPARED_JOB_COUNT_MAX
+    size_t count;
+};
+int message_compare_decode(struct bytes body, struct arena *arena, struct message_compare *ret) WARN_UNUSED;
+void message_compare_encode(const struct message_compare *compare, struct buffer *out);
+
+struct message_compared_job {
+    uint16_t index;
+    // The sender's digests; from_ms is later than requested if it has pruned older records
+    struct message_windows windows;
+};
+
+struct message_compared {
+    uint64_t number; // number of the request
+    struct message_compared_job differing[LIMIT_COMPARED_JOB_COUNT_MAX];
+    size_t count;
+};
+int message_compared_decode(struct bytes body, struct message_compared *ret) WARN_UNUSED;
+void message_compared_encode(const struct message_compared *compared, struct buffer *out);
+
+enum { MESSAGE_DETOUR_SIZE_MAX = LIMIT_STREAM_FRAME_SIZE_MAX - 2 * NODE_ID_SIZE - 9 };
+
+struct message_detour {
+    struct node_id to, from;
+    uint64_t channel;   // id of the relayed link, chosen by its initiator
+    bool is_caller;     // `from` is the node that opened the link
+    struct bytes bytes; // view into the body; at most MESSAGE_DETOUR_SIZE_MAX
+};
+int message_detour_decode(struct bytes body, struct message_detour *ret) WARN_UNUSED;
+void message_detour_encode(const struct message_detour *detour, struct buffer *out);
+
+struct message_offer {      // body of MESSAGE_OFFER and MESSAGE_MISSING
+    uint64_t number;        // offer number, chosen by the offering node
+    const struct hash *ids; // views into the body; at most MESSAGE_LIST_MAX
+    size_t count;
+};
+int message_offer_decode(struct bytes body, struct message_offer *ret) WARN_UNUSED;
+void message_offer_encode(const struct message_offer *offer, struct buffer *out);
+
+struct message_stretch { // an inclusive range of due times
+    int64_t first_ms, last_ms;
+};
+
+struct message_takeover_job {
+    char job[NAME_JOB_ROOM];
+    uint64_t life;
+    uint64_t epoch_number; // the new epoch; its node is the sender
+    int64_t decided_ms;    // the sender knows the outcome of all due times up to here, except `open`
+    size_t open_count;
+    struct message_stretch open[MESSAGE_STRETCH_MAX]; // due times whose outcome the sender does not know
+};
+
+struct message_takeover {
+    struct message_takeover_job *jobs; // in the arena
+    size_t count;
+};
+int message_takeover_decode(struct bytes body, struct arena *arena, struct message_takeover *ret) WARN_UNUSED;
+// Encodes as many jobs as fit in one message, at least one, and returns their number.
+size_t message_takeover_encode(const struct message_takeover_job *jobs, size_t count, struct buffer *out);
+
+struct message_cursor {
+    uint64_t schedule_version;
+    uint16_t trigger;
+    int64_t decided_ms;
+};
+
+// One job in MESSAGE_TAKEOVER_REPLY: a promise to respect the new epoch, or a refusal.
+struct message_promise_job {
+    char job[NAME_JOB_ROOM];
+    uint64_t life;
+    uint64_t asked_number; // epoch number of the request being answered
+    uint64_t epoch_number; // highest epoch that the sender has promised; above asked_number means refused
+    struct node_id epoch_node;
+    struct node_id previous_owner;  // owner of the highest earlier epoch seen, or zero if none
+    struct message_cursor *cursors; // in the arena; cursors beyond the requester's decided_ms
+    size_t cursor_count;
+    const struct run_id *running; // in the arena; attempts that the sender is running now
+    size_t running_count;
+};
+
+struct message_promise {
+    struct message_promise_job *jobs; // in the arena
+    size_t count;
+};
+int message_promise_decode(struct bytes body, struct arena *arena, struct message_promise *ret) WARN_UNUSED;
+size_t message_promise_encode(const struct message_promise_job *jobs, size_t count, struct buffer *out);
+
+enum message_dispatch_kind {
+    MESSAGE_DISPATCH_OFFER = 1, // owner asks whether the node could start the run now; nothing is claimed yet
+    MESSAGE_DISPATCH_ACCEPT,
+    MESSAGE_DISPATCH_FULL,
+    // Owner has claimed the run for the node and replicated the claim; repeated until it ends
+    MESSAGE_DISPATCH_START,
+    MESSAGE_DISPATCH_CANCEL,  // like the start message, but the executor must cancel the run
+    MESSAGE_DISPATCH_REFUSED, // executor rejects an outdated epoch or generation
+};
+
+struct message_dispatch {
+    enum message_dispatch_kind kind;
+    bool is_overdue;           // sent several times already, so stop waiting for missing records
+    int64_t since_ms;          // wall time since which the run has been ready to start
+    struct ledger_claim claim; // the claim, which covers a single due time
+};
+int message_dispatch_decode(struct bytes body, struct message_dispatch *ret) WARN_UNUSED;
+void message_dispatch_encode(const struct message_dispatch *dispatch, struct buffer *out);
+
+// A query. Each type encodes only the fields marked with its name; "history" means the six database queries.
+struct message_query {
+    enum message_type type;  // MESSAGE_QUERY_*; sent as the frame's type, not in the body
+    uint64_t number;         // chosen by the requester and repeated in each reply
+    char job[NAME_JOB_ROOM]; // all but METRICS: the job, or "" for any
+    uint32_t limit;          // history, QUEUE: maximum number of rows
+    bool failed;             // history, STATUS: failures only
+    // History; the meanings are those of struct effect_query.
+    char run_prefix[2 * RUN_ID_SIZE + 1];
+    struct run_id run;
+    struct hash cause;
+    uint32_t first_segment;
+    int64_t since_ms, until_ms;
+    struct hash definition;        // PREFLIGHT: record id of the definition to check
+    bool wants_jobs;               // METRICS: false requests the node's own metrics only
+    char after_job[NAME_JOB_ROOM]; // METRICS: the page starts after this job; "": first page
+};
+// `type` must be a query type.
+int message_query_decode(enum message_type type, struct bytes body, struct message_query *ret) WARN_UNUSED;
+void message_query_encode(const struct message_query *query, struct buffer *out);
+
+struct message_story {
+    char job[NAME_JOB_ROOM];
+    struct hash occurrence;
+    uint64_t stamp;
+    struct node_id node;
+    const char *what;
+};
+
+struct message_latest { // the last outcome of a job
+    char job[NAME_JOB_ROOM];
+    int64_t due_ms;
+    enum ledger_status status;
+    const char *problem; // in the arena; a problem that only the owner can see, or ""
+};
+
+struct message_health { // health of one job; times as in node/core/alerts/job_health.h
+    char job[NAME_JOB_ROOM];
+    uint64_t life;
+    int64_t bad_ms, good_ms;
+    enum ledger_status status; // outcome of the last failure
+};
+struct message_health_list {
+    struct message_health *items; // in the arena
+    size_t count;
+};
+int message_health_decode(struct bytes body, struct arena *arena,
+                          struct message_health_list *ret) WARN_UNUSED;
+// Encodes as many items as fit in one message, at least one, and returns their number.
+size_t message_health_encode(const struct message_health *items, size_t count, struct buffer *out);
+
+// One page of a node's metrics. A page with neither `meter` nor `last_job` means "not ready, retry later".
+struct message_metrics {
+    struct message_health_list jobs;
+    char last_job[NAME_JOB_ROOM]; // the next page starts after this job
+    struct bytes meter;           // on the last page only: an encoded CONTROL_REPLY_METER (proto/local/control.h)
+};
+
+// A reply to a query. The sections that do not belong to the query's type are empty.
+struct message_reply {
+    uint64_t number;
+    bool done;                         // this is the last reply to the query
+    struct message_list envelopes;     // signed ledger records
+    struct message_story *log_entries; // in the arena
+    size_t log_entry_count;
+    const struct run_id *live; // runs that are active on the sender; set with `done`
+    const int64_t *live_started_ms;
+    size_t live_count;
+    struct message_latest *latest; // in the arena
+    size_t latest_count;
+    const struct node_id *offline; // unreachable nodes that may hold more records; set with `done`
+    size_t offline_count;
+    struct message_list queue;      // QUEUE: encoded control replies, the node first and then its entries
+    const char *preflight_problem;  // PREFLIGHT: in the arena; "" (or NULL when encoding): none
+    struct message_metrics metrics; // METRICS
+};
+int message_reply_decode(struct bytes body, struct arena *arena, struct message_reply *ret) WARN_UNUSED;
+void message_reply_encode(const struct message_reply *reply, struct buffer *out);
+
+#endif

@@ -1,0 +1,163 @@
+// reason_table_job.h - the reason codes of job problems, skip records and results; part of reason_table.h.
+#ifndef PROTO_REASON_REASON_TABLE_JOB_H
+#define PROTO_REASON_REASON_TABLE_JOB_H
+
+// clang-format off
+#define REASON_TABLE_JOB(ROW) \
+    /* Suspended jobs */ \
+    ROW(PAUSED, PAUSED, \
+        "paused[ by {user}][ until {until:time}][: {note}][ (the first of {count:number} pauses)]") \
+    ROW(SELF_PAUSED, SELF_PAUSED, \
+        "paused itself after the run of {run:time}, failure {count:number} in a row; `katydid resume " \
+        "{job:job}`") \
+    ROW(DRAINED, DRAINED, "the node is drained") \
+    ROW(BLACKOUT_UNTIL, BLACKOUT, "blackout until {until:time}") \
+    ROW(BLACKOUT_UNTIL_AT_LEAST, BLACKOUT, "blackout until at least {until:time}") \
+    ROW(BLACKOUT, BLACKOUT, "blackout") \
+    ROW(BEFORE_NOT_BEFORE, OTHER, "before the job's not_before time") \
+    ROW(AFTER_NOT_AFTER, OTHER, "after the job's not_after time") \
+    /* Job problems */ \
+    ROW(JOB_DENIED, DENIED, "denied: {cause:reason}") \
+    ROW(ZONE_LOADING, OTHER, "waiting for its time zone") \
+    ROW(SIGNER_REVOKED, OTHER, "signer revoked; `katydid key revoke {signer} --adopt` takes over its jobs") \
+    ROW(SIGNER_INVALID, OTHER, "the key that signed it is no longer valid") \
+    ROW(SIGNER_EXPIRED, OTHER, "the signer's key has expired; `katydid key grant {signer} --expires TIME`") \
+    ROW(SIGNER_POSTDATED, OTHER, \
+        "the signer's key is dated far in the future; `katydid key grant {signer} --expires TIME`") \
+    ROW(FEATURE_UNSUPPORTED, OTHER, "this version does not support {feature}") \
+    ROW(COUNT_WITHOUT_SCHEDULE, OTHER, "`count` counts due times, and the job has none") \
+    ROW(OWNER_TOO_OLD, OTHER, \
+        "the job needs {feature}, and {node} is too old; upgrade it, then `katydid restart`") \
+    ROW(TRIGGER_INVALID, OTHER, "trigger {trigger:number}: {error}") \
+    ROW(ZONE_UNKNOWN, OTHER, "time zone {zone} is unknown on this machine: install or update tzdata") \
+    ROW(ZONE_INVALID, OTHER, "time zone {zone} is unknown on this machine: {error}") \
+    ROW(ZONE_NAME_TOO_LONG, OTHER, "the time zone's name is too long") \
+    ROW(QUARANTINED, OTHER, \
+        "{node} and {other} went down while the job ran: it is suspended for an hour, or until it is run " \
+        "manually") \
+    ROW(UPSTREAM_TOO_FREQUENT, OTHER, \
+        "rate limit reached: [{upstream:job} triggered ]more than {limit:number} runs in an hour, so " \
+        "dependent runs are skipped") \
+    ROW(SEE_RUNS, OTHER, "`katydid runs {job:job}`") \
+    ROW(EVENTS_QUEUED, OTHER, \
+        "rate limit reached: more than {limit:number} {event:job} events an hour; further events wait or " \
+        "expire") \
+    ROW(EVENT_THROTTLED, OTHER, "throttled: at most one event in {period:duration}") \
+    ROW(EVENT_RATE_LIMIT, OTHER, "expired: more than {limit:number} events an hour") \
+    /* Why no node is eligible */ \
+    ROW(NO_ELIGIBLE_NODE, NO_NODE, "no eligible node[: {causes:reason}]") \
+    ROW(NO_NODE_KNOWS_ZONE, OTHER, "no node knows the time zone {zone}; install or update tzdata") \
+    ROW(NO_NODE_HAS_LABEL, OTHER, "no node has {label}") \
+    ROW(NODE_UNKNOWN, OTHER, "{node} is not in the fleet") \
+    ROW(NODE_LACKS_LABEL, OTHER, "{node} does not have {key}={value}") \
+    ROW(NODE_LACKS_RESOURCE, OTHER, "{node} has less than {resource}={amount}") \
+    ROW(NODE_RULED_OUT, OTHER, "{node} is excluded by not_node") \
+    ROW(NODE_OUT_OF_SCOPE, OTHER, "{node} is outside the signer's scope") \
+    ROW(NODE_OFFLINE, OTHER, "{node} is offline") \
+    ROW(NODE_DRAINED, OTHER, "{node} is drained") \
+    ROW(NODE_DISK_FULL, OTHER, "{node} has a full disk") \
+    ROW(NODE_NOT_SEEN, OTHER, "{node} has not been seen yet") \
+    ROW(NODE_LACKS_ZONE, OTHER, "{node} does not know the time zone") \
+    ROW(NODE_UNAVAILABLE, OTHER, "{node} accepts no work") \
+    ROW(NODE_NOT_ALLOWED, OTHER, "{node} may not run the job") \
+    ROW(NODE_CLOCK_UNTRUSTED, OTHER, "{node} has a clock that is not trusted") \
+    ROW(NODE_CLOCK_ERROR_UNKNOWN, OTHER, \
+        "{node} has a clock of unknown error, and the job allows {limit:duration}") \
+    ROW(NODE_CLOCK_FAR_OFF, OTHER, \
+        "{node} has a clock that may be wrong by more than a minute; the job allows {limit:duration}") \
+    ROW(NODE_CLOCK_IMPRECISE, OTHER, \
+        "{node} has a clock that may be wrong by {error:duration}; the job allows {limit:duration}") \
+    ROW(MORE_NODES, OTHER, "and {count:number} more") \
+    ROW(DID_YOU_MEAN, OTHER, "did you mean {guess}?") \
+    ROW(NO_NODE_LEFT, NO_NODE, "no eligible node is left for the run") \
+    /* Occurrences that did not run */ \
+    ROW(BUSY_QUEUED, BUSY, "busy: the previous run was still queued") \
+    ROW(BUSY_RUNNING, BUSY, "busy: the previous run had not finished") \
+    ROW(REPLACED, OTHER, "replaced by a later run while queued") \
+    ROW(NO_NODE, NO_NODE, "no node was available to start it") \
+    ROW(NO_NODE_BEFORE_DEADLINE, NO_NODE, "no node was available to start it before its deadline") \
+    ROW(NO_NODE_BEFORE_DELETION, NO_NODE, "no node was available to start it before the job was deleted") \
+    ROW(NO_NODE_BEFORE_CHANGE, NO_NODE, "no node was available to start it before the schedule was changed") \
+    ROW(NO_NODE_FOR_REQUEST, NO_NODE, "no node could start it before the run request expired") \
+    ROW(SUSPENDED_TOO_LONG, OTHER, "the job could not run until it was too late") \
+    ROW(MACHINE_SUSPENDED, OTHER, "the machine was suspended until it was too late") \
+    ROW(TOTAL_LIMIT_BEFORE_START, TOTAL_LIMIT, "its total limit passed before it could start") \
+    ROW(DEADLINE_PASSED, OTHER, "its deadline passed before it could start") \
+    ROW(CAUSE_EXPIRED, OTHER, "the event that triggered it has expired") \
+    ROW(SCHEDULE_CHANGED_AFTER_CLAIM, OTHER, "the schedule was changed after the run was claimed") \
+    ROW(SCHEDULE_CHANGED_BEFORE_START, OTHER, "the schedule was changed before the run started") \
+    ROW(DELETED_BEFORE_START, OTHER, "the job was deleted before the run started") \
+    ROW(JOB_DELETED, OTHER, "the job was deleted") \
+    ROW(CANCELLED_BEFORE_START, OTHER, "cancelled before it started") \
+    ROW(OWNER_CHANGED, OTHER, "the job moved to another node before the run started") \
+    ROW(EXECUTOR_UNABLE, OTHER, "the node it was dispatched to cannot run it") \
+    ROW(EXECUTOR_NOT_DUE, OTHER, "it is not due by the clock of the node it was dispatched to") \
+    ROW(EXECUTOR_LACKS_DEFINITION, OTHER, \
+        "the node it was dispatched to does not have the job's definition") \
+    ROW(EXECUTOR_LACKS_CAUSE, OTHER, "the node it was dispatched to does not know the trigger event") \
+    ROW(EXECUTOR_EXPELLED, OTHER, "its node was expelled before reporting the result") \
+    ROW(EXECUTOR_DIED, OTHER, "{node} died after claiming the run") \
+    ROW(CLAIM_ABANDONED, OTHER, "{node} claimed the run but did not start it") \
+    ROW(RETRY_CANCELLED, OTHER, "cancelled before attempt {attempt:number} started") \
+    ROW(RETRY_QUARANTINED, OTHER, "{node} and {other} went down while the job ran: not retried elsewhere") \
+    ROW(RETRY_AFTER_TOTAL_LIMIT, TOTAL_LIMIT, "attempt {attempt:number} would begin after its total limit") \
+    ROW(RETRY_SCHEDULE_CHANGED, OTHER, "the schedule was changed before attempt {attempt:number}") \
+    ROW(RETRY_NO_NODE, NO_NODE, "no node was available to start attempt {attempt:number} in time") \
+    /* Waiting */ \
+    ROW(WAIT_LIMIT_QUEUE, WAIT_LIMIT, "wait limit: waited {limit:duration} in the queue") \
+    ROW(WAIT_LIMIT_GROUP, WAIT_LIMIT, "wait limit: waited {limit:duration} for group {group}") \
+    ROW(WAIT_LIMIT_CONDITIONS, WAIT_LIMIT, "wait limit: waited {limit:duration} for its conditions") \
+    ROW(WAIT_LIMIT_PREVIOUS_RUN, WAIT_LIMIT, "wait limit: waited {limit:duration} for the previous run") \
+    ROW(REQUEST_EXPIRED_IN_QUEUE, OTHER, "still queued when the run request expired (`--within`)") \
+    ROW(QUEUED, OTHER, "{state}") \
+    ROW(WAITED, OTHER, "waited {waited:duration}") \
+    ROW(WAITED_IN_QUEUE, OTHER, "waited {waited:duration} in the queue") \
+    ROW(WAITED_BEHIND, OTHER, "waited {waited:duration} behind {job:job}, priority {priority:number}") \
+    ROW(WAITED_FOR_GROUP, OTHER, "waited {waited:duration} for group {group}[, behind {job:job}]") \
+    ROW(FROZEN, OTHER, "frozen for {frozen:duration}") \
+    ROW(SUPERSEDED, OTHER, "the next due time takes its place") \
+    ROW(TOO_MANY_WAITING, OTHER, "too many runs of the job are already waiting") \
+    /* Runs */ \
+    ROW(CLAIMED, OTHER, "claimed, not started yet") \
+    ROW(RUNNING, OTHER, "running") \
+    ROW(FINISHING, OTHER, "finished, saving the result") \
+    ROW(IN_PROGRESS, OTHER, "in progress") \
+    ROW(TOTAL_LIMIT, TOTAL_LIMIT, "still running when its total limit passed") \
+    ROW(FAILURE_PATTERN_FOUND, PATTERN, "the output matches the failure pattern") \
+    ROW(SUCCESS_PATTERN_FOUND, PATTERN, "the output matches the success pattern") \
+    ROW(SUCCESS_PATTERN_MISSING, PATTERN, "the output does not match the success pattern") \
+    /* Fan-out runs; the unit is "shards", "nodes" or "tasks" */ \
+    ROW(TASKS_OK, OTHER, "{count:number} of {total:number} {unit} ok") \
+    ROW(TASKS_FAILED, OTHER, \
+        "{count:number} of {total:number} {unit} failed[, {unfinished:number} did not finish]") \
+    ROW(TASKS_UNFINISHED, OTHER, "{count:number} of {total:number} {unit} did not finish") \
+    ROW(ROLLOUT_STOPPED, OTHER, "stopped: continue with `katydid resume {job:job}`") \
+    ROW(ROLLOUT_STOPPED_TOO_OFTEN, OTHER, "stopped too often") \
+    ROW(ROLLOUT_REMOVED, OTHER, "the job is no longer a rolling job") \
+    ROW(FANOUT_SCHEDULE_CHANGED, OTHER, "the schedule was changed") \
+    ROW(FANOUT_SUPERSEDED, OTHER, "a later due time took its place") \
+    ROW(FANOUT_TOO_MANY_NODES, OTHER, "too many nodes match") \
+    ROW(FANOUT_TOTAL_LIMIT, TOTAL_LIMIT, "its total limit has passed") \
+    ROW(FANOUT_TOO_LONG, OTHER, "not finished within 23h") \
+    ROW(FANOUT_CANCELLED, OTHER, "cancelled") \
+    /* What triggered a run */ \
+    ROW(BACKFILL, OTHER, "backfill") \
+    ROW(BY_BOOT, OTHER, "boot") \
+    ROW(BY_FILE, OTHER, "a file change") \
+    ROW(BY_EVENT, OTHER, "event {event} from {source}") \
+    ROW(BY_EXPIRED_EVENT, OTHER, "an event that has expired") \
+    ROW(BY_MEMBER, OTHER, "member {node} {change}") \
+    ROW(BY_SOME_MEMBER, OTHER, "a membership change") \
+    ROW(BY_UPSTREAM, OTHER, "after {job:job} {outcome}[, due {due:time}]") \
+    ROW(BY_SOME_UPSTREAM, OTHER, "after another job") \
+    ROW(BY_UNKNOWN, OTHER, "a trigger event") \
+    ROW(BY_ALERT, OTHER, "an alert") \
+    ROW(BY_ALERT_FAILING, OTHER, "alert: a job is failing") \
+    ROW(BY_ALERT_STILL_FAILING, OTHER, "alert: a job is still failing") \
+    ROW(BY_ALERT_RECOVERED, OTHER, "alert: a job has recovered") \
+    ROW(BY_ALERT_FAILED_AND_RECOVERED, OTHER, "alert: a job failed and has recovered") \
+    ROW(BY_ALERT_NODE_OFFLINE, OTHER, "alert: a node is offline") \
+    ROW(BY_ALERT_NODE_ONLINE, OTHER, "alert: a node is back online")
+// clang-format on
+
+#endif

@@ -1,0 +1,162 @@
+// reason_table_log.h - the reason codes of event-log entries and status findings; part of reason_table.h.
+#ifndef PROTO_REASON_REASON_TABLE_LOG_H
+#define PROTO_REASON_REASON_TABLE_LOG_H
+
+// clang-format off
+#define REASON_TABLE_LOG(ROW) \
+    REASON_TABLE_LOG_NODE(ROW) REASON_TABLE_LOG_JOB(ROW) REASON_TABLE_WHY(ROW) REASON_TABLE_CLOCK(ROW) \
+    REASON_TABLE_FINDING(ROW)
+
+// Entries about a node. They are shown next to the name of the node that wrote them, which is their subject.
+#define REASON_TABLE_LOG_NODE(ROW) \
+    ROW(LOG_AGENT_STARTED, OTHER, "agent started (generation {generation:number})") \
+    ROW(LOG_SLEPT, OTHER, "was stopped or asleep for {gap:duration}; reacquiring its jobs") \
+    ROW(LOG_NODE_LOST, OTHER, "lost contact with {node}") \
+    ROW(LOG_NODE_LEFT, OTHER, "saw {node} leave the fleet") \
+    ROW(LOG_NODE_BACK, OTHER, "regained contact with {node}") \
+    ROW(LOG_NODE_EXPELLED, OTHER, "node {node} was expelled") \
+    ROW(LOG_EXPELLED, OTHER, "this node was expelled") \
+    ROW(LOG_DRAINED, OTHER, "drained by an operator") \
+    ROW(LOG_UNDRAINED, OTHER, "no longer drained; accepts work again") \
+    ROW(LOG_RUNNER_FAILED, OTHER, "the runner cannot start jobs") \
+    ROW(LOG_RUNNER_RECOVERED, OTHER, "the runner can start jobs again") \
+    ROW(LOG_DISK_FULL, OTHER, "the disk is full: new job definitions are rejected") \
+    ROW(LOG_DISK_FAILED, OTHER, "disk writes are failing: this node schedules no runs") \
+    ROW(LOG_DISK_RECOVERED, OTHER, "the disk has free space again") \
+    ROW(LOG_CLONE_PASSIVE, OTHER, "runs no jobs: it is a clone of the node at {address}") \
+    ROW(LOG_CLONE_ACTIVE, OTHER, "took over the identity of the node it was cloned from, which is offline") \
+    ROW(LOG_ADDRESS_CHANGED, OTHER, "now reachable at {addresses}") \
+    ROW(LOG_DISCIPLINE_CHANGED, OTHER, "the queue discipline is now {discipline}") \
+    ROW(LOG_CLOCK_TRUSTED, OTHER, "the clock is trusted again") \
+    ROW(LOG_CLOCK_UNTRUSTED, OTHER, "the clock is not trusted: {cause:reason}") \
+    ROW(LOG_CLOCK_SET_FORWARD, OTHER, "the clock was set forward by {step:duration}") \
+    ROW(LOG_CLOCK_SET_BACK, OTHER, "the clock was set back by {step:duration}; nothing runs twice") \
+    ROW(LOG_CLOCK_JUMP_UNDONE, OTHER, \
+        "the clock was {ahead:duration} ahead; records with future timestamps were discarded") \
+    ROW(LOG_CLOCK_VOUCHED, OTHER, "an operator marked the clock as trusted") \
+    ROW(LOG_CLOCK_UNVOUCHED, OTHER, "an operator removed the manual trust in the clock")
+
+// Entries about a job or one of its occurrences.
+#define REASON_TABLE_LOG_JOB(ROW) \
+    ROW(LOG_FIRST_OWNER, OTHER, "became the job's first owner (nodes asked: {asked:number})") \
+    ROW(LOG_TOOK_OVER, OTHER, "took over the job (epoch {epoch:number}, nodes asked: {asked:number})") \
+    ROW(LOG_REACQUIRED_AFTER_RETURN, OTHER, \
+        "reacquired the job after a node came back (epoch {epoch:number}, nodes asked: {asked:number})") \
+    ROW(LOG_REACQUIRED_AFTER_RECORDS, OTHER, \
+        "reacquired the job after new records arrived (epoch {epoch:number}, nodes asked: {asked:number})") \
+    ROW(LOG_CAUGHT_UP, OTHER, "caught up on due times that passed while no node was online: {count:number}") \
+    ROW(LOG_TRIGGERED, OTHER, "triggered by {cause:reason}") \
+    ROW(LOG_MANUAL_RUN, OTHER, \
+        "manual run requested by {user}[; variables: {variables}][; arguments: {arguments}]") \
+    ROW(LOG_NO_ARGUMENTS, OTHER, "no arguments") \
+    ROW(LOG_FILE_CHANGED, OTHER, "file changed: {path}") \
+    ROW(LOG_WATCH_RECOVERED, OTHER, "the watched path is accessible again") \
+    ROW(LOG_EVENTS_RESUMED, OTHER, "events are no longer held back by the hourly rate limit") \
+    ROW(LOG_MEMBER_RATE_LIMIT, OTHER, \
+        "rate limit reached: more than {limit:number} membership changes per hour; the rest are queued") \
+    ROW(LOG_UPSTREAM_NOT_OK, OTHER, \
+        "not triggered: the outcome of upstream job {upstream:job} was {outcome}") \
+    ROW(LOG_CONDITION_WAIT, OTHER, "waiting up to {limit:duration} for a condition: {condition:reason}") \
+    ROW(LOG_OFFLOADED, OTHER, "dispatched to {node}, which has free capacity") \
+    ROW(LOG_RUNNER_DENIED, OTHER, "denied by the runner (rule {rule:number}): {cause:reason}") \
+    ROW(LOG_ADOPTED, OTHER, "adopted the run, which was still in progress") \
+    ROW(LOG_EXECUTOR_DIED, OTHER, "{node} died after claiming attempt {attempt:number}") \
+    ROW(LOG_RETRY, OTHER, "retrying as attempt {attempt:number} (attempt {previous:number}: {outcome})") \
+    ROW(LOG_WRONG_CLOCK_RUN_ENDED, OTHER, "a run that was started under a wrong clock ended: {outcome}")
+
+// Entries that `why` derives from the ledger, and its explanations for a time without any record.
+#define REASON_TABLE_WHY(ROW) \
+    ROW(LOG_CLAIMED, OTHER, "claimed attempt {attempt:number}") \
+    ROW(LOG_FANOUT_CLAIMED, OTHER, "claimed the run to coordinate its tasks") \
+    ROW(LOG_DISPATCHED, OTHER, "dispatched attempt {attempt:number} to {node}") \
+    ROW(LOG_RUN_STARTED, OTHER, "started run {run}") \
+    ROW(LOG_OUTCOME, OTHER, "{outcome}[: {cause:reason}]") \
+    ROW(LOG_RANGE_OUTCOME, OTHER, "{outcome} (one of {count:number} due times)[: {cause:reason}]") \
+    ROW(LOG_RUN_EXITED, OTHER, "{outcome}: exit {exit_code:number}[, {cause:reason}]") \
+    ROW(LOG_RUN_SIGNALED, OTHER, "{outcome}: ended by signal {signal:number}[, {cause:reason}]") \
+    ROW(LOG_HAS_OUTPUT, OTHER, "log: katydid logs {run}") \
+    ROW(LOG_NO_OUTPUT, OTHER, "no output") \
+    ROW(LOG_REPLICAS, OTHER, "replicas {count:number}/{wanted:number}: {nodes}") \
+    ROW(WHY_NOT_DUE, OTHER, "the job was not due at that time") \
+    ROW(WHY_IN_FUTURE, OTHER, "this due time is in the future[; {suspension:reason}]") \
+    ROW(WHY_BEFORE_SCHEDULE, OTHER, "this time is before the current schedule took effect") \
+    ROW(WHY_JOB_DELETED, OTHER, "the job was deleted before anything was recorded for this due time") \
+    ROW(WHY_UPSTREAM, OTHER, \
+        "upstream job {job:job} {state}[ at {ended:time}][, due {due:time}][ ({cause:reason})]") \
+    ROW(WHY_NO_RECORD, OTHER, "this node has no record of this due time")
+
+// Why a node does not trust its clock.
+#define REASON_TABLE_CLOCK(ROW) \
+    ROW(CLOCK_BEFORE_BUILD, OTHER, "it shows a time before this program was built") \
+    ROW(CLOCK_BEFORE_STORED, OTHER, "it shows a time before the last one saved on this node") \
+    ROW(CLOCK_BEHIND, OTHER, "it is {offset:duration} behind the other nodes ({count:number} compared)") \
+    ROW(CLOCK_AHEAD, OTHER, "it is {offset:duration} ahead of the other nodes ({count:number} compared)")
+
+// What `status` lists as needing attention.
+#define REASON_TABLE_FINDING(ROW) \
+    ROW(FINDING_EXPELLED, OTHER, \
+        "this node was expelled from its fleet and runs no jobs; to rejoin, run `katydid invite` on " \
+        "another node, then `katydid join --anew -` here") \
+    ROW(FINDING_IS_CLONE, OTHER, \
+        "this is a clone of node {node} at {address} and runs no jobs; to make it a separate node, run " \
+        "`katydid invite` on another node, then `katydid join --anew -` here") \
+    ROW(FINDING_DISK_FULL, OTHER, \
+        "the disk is full: new job definitions are rejected; free some space in the node's directory") \
+    ROW(FINDING_DISK_FAILED, OTHER, \
+        "disk writes are failing: this node schedules no runs; replace the disk") \
+    ROW(FINDING_RUNNER_FAILED, OTHER, \
+        "no job can start on this node because the runner cannot write its journal; check the disk of the " \
+        "node's directory, then restart the agent") \
+    ROW(FINDING_CLOCK_UNTRUSTED, OTHER, \
+        "the clock is not trusted: {cause:reason}; set it, or run `katydid clock trust`") \
+    ROW(FINDING_UNCONFINED, OTHER, "the network process is not confined: {cause}") \
+    ROW(FINDING_ISOLATED, OTHER, \
+        "no other node is reachable: check the network; if the other nodes have new addresses, run " \
+        "`katydid rejoin ADDRESS` with one of them") \
+    ROW(FINDING_NODE_OFFLINE, OTHER, \
+        "node {node} has been offline for {silent:duration}; to remove it permanently, run `katydid expel " \
+        "{node}`") \
+    ROW(FINDING_NODE_DISK_FULL, OTHER, "node {node} is degraded: its disk is full; `katydid status` there") \
+    ROW(FINDING_NODE_DISK_FAILED, OTHER, \
+        "node {node} is degraded: its disk writes are failing; `katydid status` there") \
+    ROW(FINDING_NODE_RUNNER_FAILED, OTHER, \
+        "node {node} is degraded: its runner cannot write its journal; `katydid status` there") \
+    ROW(FINDING_NODE_CLOCK_UNTRUSTED, OTHER, \
+        "node {node} is degraded: its clock is not trusted; `katydid status` there") \
+    ROW(FINDING_TAKEOVER_BLOCKED, OTHER, \
+        "node {node} does not answer takeover requests, so some jobs cannot run; restart its agent, or " \
+        "run `katydid expel {node}`") \
+    ROW(FINDING_NODE_CLONED, OTHER, \
+        "node {node} was cloned: the clone at {address} runs no jobs until you run `katydid join --anew " \
+        "-` there, with a token from `katydid invite`") \
+    ROW(FINDING_DUPLICATE_NAME, OTHER, \
+        "two nodes are named {node}: jobs pinned to that name run on the newer one; to remove the older " \
+        "one, run `katydid expel {id}`") \
+    ROW(FINDING_ZONE_DATA_DIFFERS, OTHER, \
+        "time zone data differs from that of node {node}: {here} here, {there} there") \
+    ROW(FINDING_ZONE_UNKNOWN, OTHER, "{cause:reason}") \
+    ROW(FINDING_KEY_EXPIRING, OTHER, \
+        "the key of operator {operator} expires in {left:duration}, which stops the jobs it signed " \
+        "({jobs:number}); renew it with `katydid key grant {operator} --expires TIME`") \
+    ROW(FINDING_KEY_EXPIRED, OTHER, \
+        "the key of operator {operator} has expired: run `katydid key revoke {operator} --adopt` to " \
+        "prevent backdated records, or renew it with `katydid key grant`") \
+    ROW(FINDING_KEY_POSTDATED, OTHER, \
+        "the key of operator {operator} is not valid: it was granted while a clock was far ahead; grant " \
+        "it again with `katydid key grant {operator} --expires TIME`") \
+    ROW(FINDING_AUTHORITY_FORK, OTHER, \
+        "the root key signed two different authority log entries with the same number; find out who has a " \
+        "copy of it") \
+    ROW(FINDING_LONG_WAIT, OTHER, \
+        "job {job:job} has been queued on this node for more than an hour; `katydid queue` shows what is " \
+        "ahead of it, `agent --slots` adds capacity") \
+    ROW(FINDING_JOB_FAILED, OTHER, "job {job:job}: {outcome}; `katydid why {job}`") \
+    ROW(FINDING_CHANNEL_FAILED, OTHER, \
+        "channel {channel} cannot send: {outcome}; `katydid notify test {channel}`") \
+    ROW(FINDING_JOB_PROBLEM, OTHER, "job {job:job}: {problem:reason}") \
+    ROW(FINDING_REPORTED, OTHER, "another node reports: {problem:reason}") \
+    ROW(FINDING_EDIT_JOB, OTHER, "`katydid edit {job:job}`") \
+    ROW(FINDING_MORE, OTHER, "and {count:number} more")
+// clang-format on
+
+#endif

@@ -1,0 +1,194 @@
+// reason_table_runner.h - the reason codes that the runner reports; part of reason_table.h.
+#ifndef PROTO_REASON_REASON_TABLE_RUNNER_H
+#define PROTO_REASON_REASON_TABLE_RUNNER_H
+
+// clang-format off
+#define REASON_TABLE_RUNNER(ROW) \
+    /* Denials: the job and its definition */ \
+    ROW(NOT_PERMITTED, OTHER, "{error}") \
+    ROW(EVENT_NOT_PERMITTED, OTHER, "event: {error}") \
+    ROW(REQUEST_NOT_PERMITTED, OTHER, "run request: {error}") \
+    ROW(START_STALE, OTHER, "stale: the start request was sent too long ago") \
+    ROW(DEFINITION_MISSING, OTHER, "this node has no active definition of {job}") \
+    ROW(DEFINITION_DELETED, OTHER, "{job} is deleted") \
+    ROW(DEFINITION_DIFFERS, OTHER, "another definition of {job} is active") \
+    ROW(DEFINITION_PAUSED, OTHER, "{job} is paused") \
+    ROW(FEATURE_MISSING, OTHER, "needs {feature}") \
+    ROW(TRIGGER_UNSUPPORTED, OTHER, "needs newer triggers") \
+    ROW(AT_MOST_ONCE_UNSUPPORTED, OTHER, "this version does not support at-most-once") \
+    ROW(VARIABLE_RESERVED, OTHER, "a definition may not set {variable}") \
+    ROW(USER_NEEDS_ROOT, OTHER, \
+        "user {user}: this agent was not started by root and cannot become another user") \
+    ROW(LABELS_UNVERIFIED, OTHER, "this node's labels are not verified yet") \
+    ROW(NODE_REVOKED, OTHER, "this node is revoked") \
+    ROW(SELECTOR_MISMATCH, OTHER, "this node's labels do not match the selector") \
+    ROW(WRONG_NODE, OTHER, "the job is for node {wanted}, but this is {node}") \
+    ROW(NODE_EXCLUDED, OTHER, "the job must not run on {node}") \
+    ROW(SHARD_COUNT_MISMATCH, OTHER, "the job has {expected:number} numbered tasks, not {count:number}") \
+    ROW(ROLLOUT_TARGET_MISSING, OTHER, "a rolling run must name a node") \
+    /* Denials: limits */ \
+    ROW(ATTEMPT_LIMIT, OTHER, "attempt {attempt:number} exceeds the limit of {limit:number}") \
+    ROW(ATTEMPT_REPEATED, OTHER, "attempt {attempt:number} has already started on this node") \
+    ROW(OLDER_THAN_JOURNAL, OTHER, "the run is older than the journal's entries for this trigger") \
+    ROW(CONCURRENCY_LIMIT, OTHER, \
+        "busy: {count:number} of at most {limit:number} runs of the job are active on this node") \
+    ROW(TRIGGER_RATE_LIMIT, OTHER, "more than {limit:number} starts of this trigger within an hour") \
+    ROW(RUN_COUNT_LIMIT, OTHER, "{limit:number} runs are already active on this node") \
+    ROW(RESULT_BACKLOG, OTHER, "too many results are waiting to be stored") \
+    ROW(START_RATE_LIMIT, OTHER, "more than {limit:number} starts a second") \
+    /* Denials: due times */ \
+    ROW(CLOCK_WRONG_FOR_JOB, OTHER, "this node's clock is reported to be wrong, and the job depends on it") \
+    ROW(CLOCK_WRONG_TOO_OFTEN, OTHER, "while the clock is wrong, the job may start only once per period") \
+    ROW(DUE_BEFORE_SCHEDULE, OTHER, "the due time is before this schedule began") \
+    ROW(NOT_YET_DUE, OTHER, "the run is due in {early_ms:number} ms by this node's clock") \
+    ROW(NOT_A_DUE_TIME, OTHER, "no trigger of the definition is due then") \
+    ROW(DUE_IN_BLACKOUT, OTHER, "the due time is in a blackout") \
+    ROW(LATE_BEYOND_TOTAL_LIMIT, OTHER, "the run is {late_s:number} s late, beyond its total limit") \
+    ROW(LATE_BEYOND_WINDOW, OTHER, "the run is {late_s:number} s late, beyond its catch-up window") \
+    ROW(ZONE_NOT_LOADED, OTHER, "time zone {zone} is unknown on this node") \
+    ROW(LOCAL_ZONE_NEEDS_NODE, OTHER, \
+        "time zone local needs a job that runs on one named node or on every node") \
+    ROW(TRIGGER_WITHOUT_DUE_TIMES, OTHER, "the trigger has no due times") \
+    ROW(TRIGGER_NOT_COMPUTABLE, OTHER, "the trigger is invalid: {error}") \
+    ROW(BLACKOUT_NOT_COMPUTABLE, OTHER, "a blackout is invalid: {error}") \
+    ROW(TRIGGER_MISSING, OTHER, "the definition has no trigger {trigger:number}") \
+    ROW(CALENDAR_WITH_CAUSE, OTHER, "a scheduled run cannot have another cause") \
+    ROW(INTERVAL_WITH_CAUSE, OTHER, "an interval run cannot have another cause") \
+    ROW(INTERVAL_INACTIVE, OTHER, "the interval has not begun at that time, or is over") \
+    ROW(INTERVAL_TOO_SOON, OTHER, \
+        "the job started {passed_ms:number} ms ago, and its period is {period_ms:number} ms") \
+    /* Denials: run requests */ \
+    ROW(REQUEST_OTHER_NODES, OTHER, "the run request is for other nodes") \
+    ROW(REQUEST_OTHER_JOB, OTHER, "the run request is for another job") \
+    ROW(REQUEST_OTHER_INCARNATION, OTHER, "the run request is for another incarnation of the job") \
+    ROW(REQUEST_TOO_EARLY, OTHER, "the run request is for a later time") \
+    ROW(REQUEST_EXPIRED, OTHER, "the run request has expired") \
+    ROW(REQUEST_OTHER_DUE_TIMES, OTHER, "the run request is for other due times") \
+    ROW(REQUEST_WITH_DUE_TIME, OTHER, "a manual run cannot have a due time") \
+    ROW(REQUEST_IS_BACKFILL, OTHER, "the run request is for past due times") \
+    ROW(REQUEST_OTHER_USER, OTHER, "the run request is for user {wanted}, but the job runs as {user}") \
+    ROW(REQUEST_TOO_LARGE, OTHER, "the command is too large with the requested arguments and variables") \
+    /* Denials: trigger events */ \
+    ROW(OTHER_BOOT, OTHER, "the run is not for this boot of this node") \
+    ROW(BOOT_TOO_SOON, OTHER, \
+        "the run is due {delay_ms:number} ms after boot, {early_ms:number} ms from now") \
+    ROW(BOOT_NEEDS_NODE, OTHER, "a boot trigger needs a job that runs on one named node or on every node") \
+    ROW(FILE_CHANGE_UNSEEN, OTHER, "this node has not seen that file change") \
+    ROW(EVENT_NOT_FROM_OPERATOR, OTHER, "the job listens to events from operators only") \
+    ROW(EVENT_NOT_FROM_NODE, OTHER, "the job listens to events from nodes only") \
+    ROW(EVENT_SOURCE_REVOKED, OTHER, "the node that emitted the event is revoked") \
+    ROW(EVENT_OTHER_SOURCE, OTHER, "the job does not listen to events from {node}") \
+    ROW(EVENT_OTHER_NAME, OTHER, "the job does not listen to {event}") \
+    ROW(EVENT_LIFETIME, OTHER, "the event's lifetime is more than a day") \
+    ROW(EVENT_BEFORE_SCHEDULE, OTHER, "the event came before this schedule began") \
+    ROW(EVENT_IN_FUTURE, OTHER, "the event is in the future by this node's clock") \
+    ROW(EVENT_EXPIRED, OTHER, "the event has expired") \
+    ROW(MEMBER_EVENT_MISMATCH, OTHER, "the membership event does not match its id") \
+    ROW(MEMBER_EVENT_OTHER_KIND, OTHER, "the job does not listen to this kind of membership event") \
+    ROW(MEMBER_UNVERIFIED, OTHER, "the member's identity is not verified") \
+    ROW(MEMBER_EVENT_OTHER_NODE, OTHER, "the job does not listen to membership events of {node}") \
+    ROW(ALERT_INVALID, OTHER, "the run's cause is not an alert") \
+    ROW(UPSTREAM_BEFORE_SCHEDULE, OTHER, "the upstream run ended before this schedule began") \
+    ROW(UPSTREAM_TOO_OLD, OTHER, "the upstream run ended too long ago") \
+    ROW(UPSTREAM_SIGNER_GONE, OTHER, "the node that signed the upstream result is no longer in the fleet") \
+    ROW(UPSTREAM_MISMATCH, OTHER, "the results presented do not satisfy the job's dependencies") \
+    ROW(UPSTREAM_OTHER_CAUSE, OTHER, "the results presented belong to another occurrence") \
+    ROW(EVENT_AT_EXCLUDED_TIME, OTHER, "the trigger event came at an excluded time: {cause:reason}") \
+    ROW(EVENT_WITH_DUE_TIME, OTHER, "an event-triggered run cannot have a due time") \
+    ROW(CAUSE_MISSING, OTHER, "the start request names no trigger event") \
+    ROW(UPSTREAM_RATE_LIMIT, OTHER, \
+        "the job was already triggered[ by {job:job}] {limit:number} times within an hour") \
+    ROW(TARGET_MISSING, OTHER, "the job runs on every node, so a run must name one") \
+    ROW(TARGET_UNEXPECTED, OTHER, "the job runs on one node, so a run cannot name one") \
+    /* Denials: the runner's own state and policy */ \
+    ROW(POLICY_SYNTAX, OTHER, "policy: line {line:number} of {path} is invalid, so no job starts") \
+    ROW(POLICY_UNREADABLE, OTHER, "policy: {path}: {error}, so no job starts") \
+    ROW(POLICY_NOT_TEXT, OTHER, "policy: {path} is too long or not text, so no job starts") \
+    ROW(POLICY_WRITABLE, OTHER, "policy: others may write {path}, so no job starts") \
+    ROW(POLICY_DENIED, OTHER, "policy: denied by line {line:number} of {path}") \
+    ROW(RUNNER_SUSPENDED, OTHER, "the runner was suspended for {gap_ms:number} ms") \
+    ROW(AGENT_STOPPING, OTHER, "the agent is being stopped") \
+    ROW(RECORD_NOT_WRITTEN, OTHER, "cannot be written: {error}") \
+    ROW(RECORD_REFUSED, OTHER, "{error}") \
+    ROW(STATE_FILE_ERROR, OTHER, "runner/{file}: {error}") \
+    ROW(AUTHORITY_OTHER_FLEET, OTHER, "runner/authority does not begin with the genesis of this fleet") \
+    ROW(NODE_NOT_SET_UP, OTHER, \
+        "runner/pin is missing, so no node is set up here: run `katydid init` to create a fleet or " \
+        "`katydid join` to join one") \
+    ROW(JOURNAL_FULL, OTHER, "journal: too many run requests are recorded") \
+    ROW(JOURNAL_ERROR, OTHER, "journal: {error}") \
+    /* Conditions */ \
+    ROW(ON_BATTERY, OTHER, "on battery, needs mains") \
+    ROW(LINK_MISSING, OTHER, "there is no link {link}") \
+    ROW(LINK_DOWN, OTHER, "link {link} is down") \
+    ROW(NO_DEFAULT_ROUTE, OTHER, "there is no default route") \
+    ROW(LINK_METERED, OTHER, "link {link} is metered") \
+    ROW(SENSOR_TOO_HIGH, OTHER, "{sensor} at {value}{unit}, needs below {limit}{unit}") \
+    ROW(SENSOR_TOO_LOW, OTHER, "{sensor} at {value}{unit}, needs {limit}{unit}") \
+    ROW(SENSOR_MISSING, OTHER, \
+        "when {condition}: this machine has no {sensor}; drop the condition, or run the job elsewhere") \
+    ROW(SENSOR_TIMEOUT, OTHER, "the sensor for {condition} does not answer") \
+    ROW(CONDITION_TIMEOUT, OTHER, "the condition command did not finish within {limit:duration}") \
+    ROW(CONDITION_NOT_STARTED, OTHER, "the condition command did not start: {cause:reason}") \
+    ROW(CONDITION_SIGNAL, OTHER, "the condition command was killed by signal {signal:number}") \
+    ROW(CONDITION_EXIT, OTHER, "the condition command exited with {exit_code:number}") \
+    /* Failures to start the command */ \
+    ROW(USER_UNKNOWN, OTHER, "unknown user {user}") \
+    ROW(USER_LOOKUP_TIMEOUT, OTHER, "the name service does not answer for user {user}") \
+    ROW(EXEC_OTHER_PROCESSOR, OTHER, "exec: built for another processor architecture: {command}") \
+    ROW(EXEC_NO_SHEBANG, OTHER, "exec: a script needs a first line like #!/bin/sh: {command}") \
+    ROW(EXEC_EMPTY_SHEBANG, OTHER, "exec: the #! line names no interpreter: {command}") \
+    ROW(EXEC_LOADER_MISSING, OTHER, "exec: built for another system, its loader is missing: {command}") \
+    ROW(EXEC_CRLF, OTHER, \
+        "exec: Windows line endings, so interpreter \"{interpreter}\\r\" is not found: {command}") \
+    ROW(EXEC_INTERPRETER_MISSING, OTHER, "exec: interpreter \"{interpreter}\" not found: {command}") \
+    ROW(EXEC_NOT_FOUND, OTHER, "exec: not found: {command}") \
+    ROW(EXEC_NOT_EXECUTABLE, OTHER, "exec: not executable: {command}") \
+    ROW(EXEC_ERROR, OTHER, "exec: {error}: {command}") \
+    ROW(DIRECTORY_HANGS, OTHER, "access to the working directory hangs: {directory}") \
+    ROW(COMMAND_HANGS, OTHER, "access to the command hangs: {command}") \
+    ROW(HOME_ERROR, OTHER, "home: {error}: {directory}; create it, or give the job a directory") \
+    ROW(DIRECTORY_ERROR, OTHER, "directory: {error}: {directory}") \
+    ROW(CGROUP_ERROR, OTHER, "cgroup: {error}: {path}") \
+    ROW(CPUS_UNAVAILABLE, OTHER, "cpus: this machine offers none of {cpus}") \
+    ROW(USER_ERROR, OTHER, "user: {error}: {user}") \
+    ROW(STDIN_ERROR, OTHER, "stdin: {error}") \
+    ROW(START_ERROR, OTHER, "start: {error}") \
+    ROW(STOPPED_BEFORE_START, OTHER, "stopped before the command started") \
+    /* Preflight checks and file watches */ \
+    ROW(PROGRAM_MISSING, OTHER, "there is no {path} on {node}") \
+    ROW(PROGRAM_NOT_IN_PATH, OTHER, \
+        "there is no command {path} on {node} in the job's PATH; use its full path") \
+    ROW(PROGRAM_FORBIDDEN, OTHER, "the job's user may not run {path} on {node}") \
+    ROW(PROGRAM_NOT_A_FILE, OTHER, "{path} is not a regular file on {node}") \
+    ROW(PROGRAM_NOT_EXECUTABLE, OTHER, "{path} is not executable on {node}; fix it with chmod +x") \
+    ROW(PROGRAM_CRLF, OTHER, \
+        "{path} on {node} has Windows line endings (CRLF); fix it with sed -i 's/\\r$//'") \
+    ROW(PROGRAM_INTERPRETER_MISSING, OTHER, "{path} is written for {interpreter}, which is not on {node}") \
+    ROW(PROGRAM_READ_BY_SHELL, OTHER, "{path} on {node} has no first line like #!/bin/sh, so sh reads it") \
+    ROW(PROGRAM_NO_SHEBANG, OTHER, "{path} on {node} has no first line like #!/bin/sh, so it cannot start") \
+    ROW(PREFLIGHT_DENIED, OTHER, "{node} will deny the job: {cause:reason}") \
+    ROW(PREFLIGHT_USER_UNKNOWN, OTHER, "there is no user {user} on {node}") \
+    ROW(PREFLIGHT_FAILED, OTHER, "on {node}: {cause:reason}") \
+    ROW(WATCH_FAILED, OTHER, "cannot watch[ {path}]: {cause:reason}") \
+    ROW(WATCH_NO_FILE, OTHER, "waiting for {path}: no such file or directory") \
+    ROW(WATCH_NO_DIRECTORY, OTHER, "waiting for {path}: no such directory") \
+    ROW(WATCH_UNREADABLE, OTHER, "waiting for {path}: not readable for user {user}") \
+    ROW(WATCH_ERROR, OTHER, "waiting for {path}: {error}") \
+    /* How a command ended */ \
+    ROW(EXIT, OTHER, "exit {exit_code:number}[: {cause:reason}]") \
+    ROW(SIGNAL, SIGNAL, "signal {signal:number} ({name})") \
+    ROW(TIME_LIMIT, OTHER, "time limit") \
+    ROW(TIME_LIMIT_KILLED, OTHER, "time limit; killed after the grace period") \
+    ROW(AGENT_STOPPED, OTHER, "the agent was stopped") \
+    ROW(AGENT_DIED, OTHER, "the agent died during the run") \
+    ROW(MACHINE_RESTARTED, OTHER, "the machine was restarted during the run") \
+    ROW(MEMORY_LIMIT, MEMORY_LIMIT, "killed: memory limit {limit}") \
+    ROW(MEMORY_RLIMIT, OTHER, "the memory limit was {limit} per process") \
+    ROW(PROCESS_LIMIT, OTHER, "process limit {limit:number} was reached") \
+    ROW(PROCESS_RLIMIT, OTHER, "the process limit was {limit:number}") \
+    ROW(CPU_LIMIT_NOT_ENFORCED, OTHER, "cpu limit not enforced: no cgroup is available") \
+    ROW(PROCESS_LIMIT_NOT_ENFORCED, OTHER, "process limit not enforced: no cgroup is available")
+// clang-format on
+
+#endif

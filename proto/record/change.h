@@ -1,0 +1,93 @@
+// change.h - records that control jobs without defining them: pause, resume, delete, run request and event.
+//
+// Decoding follows the conventions of proto/record/authority.h. Each decoder returns 0 or CHANGE_MALFORMED.
+#ifndef PROTO_RECORD_CHANGE_H
+#define PROTO_RECORD_CHANGE_H
+
+#include "proto/record/authority.h"
+
+enum {
+    CHANGE_MALFORMED = 1,
+};
+
+struct pause { // kind 21: a pause, or a resume if `lifts` is not empty
+    char namespace_name[NAME_ROOM];
+    char name[NAME_ROOM];
+    uint64_t life; // the job's incarnation; always odd
+    uint64_t stamp;
+    int64_t until_ms; // end of the pause, or 0 for until resumed
+    const struct hash *lifts;
+    size_t lift_count;
+    uint64_t authority_number;
+    const char *note; // optional comment, or NULL
+};
+
+struct removal { // kind 22: deletes a job
+    char namespace_name[NAME_ROOM];
+    char name[NAME_ROOM];
+    uint64_t life; // the deleted incarnation plus 1; always even
+    uint64_t stamp;
+    uint64_t authority_number;
+};
+
+enum order_action {
+    ORDER_RUN = 1,
+    ORDER_CANCEL,
+    ORDER_EMIT,
+};
+
+enum {
+    ORDER_ARGUMENT_COUNT_MAX = 64,
+    ORDER_VARIABLE_COUNT_MAX = 32,
+    ORDER_OVERRIDE_SIZE_MAX = 4096, // total size of arguments and variables
+};
+
+struct order { // kind 23: a request to run or cancel a job, or to emit an event
+    uint8_t random[16];
+    enum order_action action;
+    char namespace_name[NAME_ROOM];
+    char name[NAME_ROOM];
+    uint64_t life;                 // the job's incarnation (odd), or 0 for an event
+    struct run_id run;             // run to cancel, or zero for all runs of the job
+    const struct node_id *targets; // nodes to run on; if empty, the job's owner decides
+    size_t target_count;
+    int64_t not_before_ms;
+    int64_t not_after_ms; // at most not_before_ms + LIMIT_ORDER_MS_MAX
+    int64_t from_ms;      // backfill the due times in [from_ms, until_ms]; both 0 to run once now
+    int64_t until_ms;
+    uint64_t stamp;
+    uint64_t authority_number;
+    // A manual run may override the arguments and environment. The signer then controls what runs, and so
+    // must name the user that it runs as.
+    char user[NAME_ROOM];         // "" if nothing is overridden; the fields below are then unset
+    bool has_arguments;           // `arguments`, even if empty, replace the job's arguments
+    const char *const *arguments; // for a shell job these become $1, $2, ...
+    size_t argument_count;
+    const char *const *variables; // "NAME=VALUE" entries that override the definition's
+    size_t variable_count;
+};
+
+struct event_record { // kind 50: a custom event
+    char namespace_name[NAME_ROOM];
+    char name[NAME_ROOM];
+    uint8_t random[16];
+    uint64_t stamp;
+    int64_t expires_ms;
+    struct bytes data;         // <= LIMIT_EVENT_DATA_SIZE_MAX
+    uint64_t authority_number; // 0 for an event that a node signed
+};
+
+int pause_decode(struct bytes body, struct arena *arena, struct pause *ret) WARN_UNUSED;
+void pause_encode(const struct pause *pause, struct buffer *out);
+int removal_decode(struct bytes body, struct arena *arena, struct removal *ret) WARN_UNUSED;
+void removal_encode(const struct removal *removal, struct buffer *out);
+int order_decode(struct bytes body, struct arena *arena, struct order *ret) WARN_UNUSED;
+void order_encode(const struct order *order, struct buffer *out);
+bool order_changes_command(const struct order *order);
+// Returns why variable `index` is invalid, as a phrase such as "is given twice", or NULL if it is valid.
+const char *order_variable_problem(const struct order *order, size_t index);
+size_t order_override_size(const struct order *order); // total size of arguments and variables
+int event_record_decode(struct bytes body, struct arena *arena, struct event_record *ret) WARN_UNUSED;
+void event_record_encode(const struct event_record *event, struct buffer *out);
+
+#endif

@@ -1,0 +1,358 @@
+#include "proto/record/definition.h"
+
+#include <string.h>
+
+#include "proto/codec/codec.h"
+#include "proto/record/definition.pb-c.h"
+
+_Static_assert((int)DEFINITION_MALFORMED == (int)CODEC_MALFORMED, "error codes must match");
+
+const char *const definition_from_words[] = {"operators", "nodes", "any"};
+const char *const definition_outcomes[] = {"ok", "not-ok", "any"};
+const char *const definition_file_changes[] = {"create", "change", "remove", "move"};
+const char *const definition_member_changes[] = {"join", "leave", "dead"};
+const char *const definition_subjects[] = {"jobs", "machines"};
+
+const char *definition_file_change_text(enum definition_file_change change)
+{
+    size_t bit = 0;
+    while (bit + 1 < DEFINITION_FILE_CHANGE_COUNT && change >> (bit + 1))
+        bit++;
+    return definition_file_changes[bit];
+}
+
+static bool definition_is_zone_character(char c)
+{
+    return (c >= 'A' && c <= 'Z') || (c >= 'a' && c <= 'z') || (c >= '0' && c <= '9') ||
+           (c && strchr("+-_.", c));
+}
+
+// Returns true if `zone` is a safe path below the zone directory: no component is empty or starts with a dot.
+static bool definition_is_zone(const char *zone)
+{
+    for (const char *c = zone; *c; c++) {
+        bool starts = c == zone || c[-1] == '/';
+        if (*c == '/' ? starts : !definition_is_zone_character(*c) || (starts && *c == '.'))
+            return false;
+    }
+    return *zone && zone[strlen(zone) - 1] != '/';
+}
+
+// Returns true if `pattern` is "*" or "namespace/name" with optional wildcards.
+static bool definition_is_pattern(const char *pattern)
+{
+    const char *slash = strchr(pattern, '/');
+    size_t size = strlen(pattern);
+    if (strspn(pattern, "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789._-*?/") != size)
+        return false;
+    return size < NAME_JOB_ROOM &&
+           (slash ? slash > pattern && slash[1] && !strchr(slash + 1, '/') : strcmp(pattern, "*") == 0);
+}
+
+static bool definition_is_path(const char *path)
+{
+    return path && path[0] == '/';
+}
+
+static void definition_check_kind(struct codec *codec, const struct definition_trigger *trigger)
+{
+    switch (trigger->kind) {
+    case DEFINITION_CRON:
+        codec_check(codec, trigger->expression);
+        break;
+    case DEFINITION_EVERY:
+        codec_check(codec, trigger->period_ms >= LIMIT_PERIOD_MS_MIN);
+        break;
+    case DEFINITION_AT:
+        codec_check(codec, trigger->instant_count);
+        break;
+    case DEFINITION_EVENT:
+        codec_check(codec, trigger->name && definition_is_pattern(trigger->name));
+        break;
+    case DEFINITION_AFTER:
+        codec_check(codec, trigger->job_count);
+        break;
+    case DEFINITION_BOOT:
+        break;
+    case DEFINITION_MEMBER:
+        codec_check(codec, trigger->changes && trigger->changes <= DEFINITION_MEMBER_ALL);
+        break;
+    case DEFINITION_NEWS:
+        codec_check(codec, trigger->changes && trigger->changes <= DEFINITION_OF_ALL);
+        break;
+    case DEFINITION_FILE:
+        codec_check(codec, trigger->changes && trigger->changes <= DEFINITION_FILE_ALL);
+        codec_check(codec, definition_is_path(trigger->path));
+        break;
+    }
+}
+
+static void definition_check_upstream(struct codec *codec, const struct definition_trigger *trigger)
+{
+    for (size_t i = 0; i < trigger->job_count; i++) {
+        codec_check(codec, definition_is_pattern(trigger->jobs[i]));
+        for (size_t k = 0; k < i; k++)
+            codec_check(codec, strcmp(trigger->jobs[i], trigger->jobs[k]) != 0);
+    }
+}
+
+static void definition_check_trigger(struct codec *codec, void *out)
+{
+    const struct definition_trigger *trigger = out;
+    for (size_t i = 1; i < trigger->instant_count; i++)
+        codec_check(codec, trigger->instants_ms[i] > trigger->instants_ms[i - 1]);
+    definition_check_upstream(codec, trigger);
+    definition_check_kind(codec, trigger);
+}
+
+static const struct codec_field TRIGGER_FIELDS[] = {
+    CODEC_NUMBER(1, struct definition_trigger, kind, DEFINITION_CRON, DEFINITION_NEWS),
+    CODEC_TEXT_OR_NULL(2, struct definition_trigger, expression, LIMIT_TEXT_SIZE_MAX),
+    CODEC_SPAN(3, struct definition_trigger, period_ms),
+    CODEC_INSTANT(4, struct definition_trigger, anchor_ms),
+    CODEC_NUMBERS(5, struct definition_trigger, instants_ms, instant_count, LIMIT_INSTANT_COUNT_MAX,
+                  -LIMIT_WALL_MS_MAX, LIMIT_WALL_MS_MAX),
+    CODEC_SPAN(6, struct definition_trigger, expires_ms),
+    CODEC_TEXT_OR_NULL(7, struct definition_trigger, name, LIMIT_TEXT_SIZE_MAX),
+    CODEC_ANY(8, struct definition_trigger, from_end),
+    CODEC_NUMBER(9, struct definition_trigger, from, 0, DEFINITION_FROM_ANY),
+    CODEC_LABELS(10, struct definition_trigger, where),
+    CODEC_NAME_OR_EMPTY(11, struct definition_trigger, node),
+    CODEC_SPAN(12, struct definition_trigger, quiet_ms),
+    CODEC_SPAN(13, struct definition_trigger, throttle_ms),
+    CODEC_TEXT_OR_NULL(14, struct definition_trigger, path, LIMIT_TEXT_SIZE_MAX),
+    CODEC_ANY(15, struct definition_trigger, changes),
+    CODEC_TEXTS(16, struct definition_trigger, jobs, job_count, LIMIT_UPSTREAM_COUNT_MAX, NAME_JOB_ROOM - 1),
+    CODEC_ANY(17, struct definition_trigger, all),
+    CODEC_NUMBER(18, struct definition_trigger, outcome, 0, DEFINITION_OUTCOME_ANY),
+    CODEC_ANY(19, struct definition_trigger, latest),
+    CODEC_SPAN(20, struct definition_trigger, delay_ms),
+};
+static const struct codec_record TRIGGER = {CODEC_ROWS(TRIGGER_FIELDS, struct definition_trigger),
+                                            .read = definition_check_trigger};
+
+static void definition_check_blackout(struct codec *codec, void *out)
+{
+    const struct definition_blackout *blackout = out;
+    codec_check(codec, !blackout->expression || blackout->from_ms == 0);
+}
+
+static const struct codec_field BLACKOUT_FIELDS[] = {
+    CODEC_TEXT_OR_NULL(1, struct definition_blackout, expression, LIMIT_TEXT_SIZE_MAX),
+    CODEC_INSTANT(2, struct definition_blackout, from_ms),
+    CODEC_NUMBER(3, struct definition_blackout, length_ms, 1, LIMIT_PERIOD_MS_MAX),
+};
+static const struct codec_record BLACKOUT = {CODEC_ROWS(BLACKOUT_FIELDS, struct definition_blackout),
+                                             .read = definition_check_blackout};
+
+static const struct codec_field VARIABLE_FIELDS[] = {
+    CODEC_TEXT(1, struct definition_pair, key, LIMIT_TEXT_SIZE_MAX),
+    CODEC_TEXT(2, struct definition_pair, value, LIMIT_DEFINITION_SIZE_MAX),
+};
+static const struct codec_record VARIABLE = {CODEC_ROWS(VARIABLE_FIELDS, struct definition_pair)};
+
+// Checks that variable names are valid and distinct. KATYDID_ names are reserved, so that a command can trust
+// them.
+static void definition_check_environment(struct codec *codec, const struct definition *definition)
+{
+    for (size_t i = 0; i < definition->environment_count; i++) {
+        const char *key = definition->environment[i].key;
+        codec_check(codec, *key && !strchr(key, '=') && strncmp(key, "KATYDID_", 8) != 0);
+        for (size_t k = 0; k < i; k++)
+            codec_check(codec, strcmp(definition->environment[k].key, key) != 0);
+    }
+}
+
+const char *definition_zone_rule(const char *zone)
+{
+    return name_glob(DEFINITION_ZONE_RULE "*", zone) ? zone + strlen(DEFINITION_ZONE_RULE) : NULL;
+}
+
+static bool definition_is_rule_zone(const char *zone)
+{
+    const char *rule = definition_zone_rule(zone);
+    for (const char *c = rule; c && *c; c++)
+        if (!definition_is_zone_character(*c) && !strchr(",/:<>", *c))
+            return false;
+    return rule && *rule;
+}
+
+static void definition_check(struct codec *codec, void *out)
+{
+    struct definition *definition = out;
+    codec_check(codec, name_is_user(bytes_of_text(definition->user)));
+    codec_check(codec, definition_is_zone(definition->zone) || definition_is_rule_zone(definition->zone));
+    codec_check(codec, definition->life % 2 == 1);
+    for (size_t i = 0; i < definition->need_count; i++)
+        codec_check(codec, name_is_valid(bytes_of_text(definition->needs[i])));
+    for (size_t i = 0; i < definition->not_node_count; i++)
+        codec_check(codec, name_is_valid(bytes_of_text(definition->not_nodes[i])));
+    codec_check(codec, (definition->argument_count > 0) != (definition->shell != NULL));
+    codec_check(codec, definition->argument_count == 0 || *definition->argv[0]);
+    codec_check(codec, !definition->event_input || !definition->standard_input);
+    codec_check(codec, !definition->group.name[0] == !definition->group.limit);
+    codec_check(codec, definition->group.name[0] || !definition->group.per[0]);
+    codec_check(codec, !definition->retry_is_linear || !definition->retry_growth_milli);
+    codec_check(codec, parts_are_valid(&definition->parts));
+    codec_check(codec, !definition->parts.kind || definition->spread == DEFINITION_SPREAD_ONE);
+    definition_check_environment(codec, definition);
+}
+
+#define SPAN(number, member, most)             CODEC_NUMBER(number, struct definition, member, 0, most),
+#define SIZE(number, member, most)             CODEC_COUNTER(number, struct definition, member),
+#define NAME(number, member, most)             CODEC_NAME_OR_EMPTY(number, struct definition, member),
+#define USER(number, member, most)             CODEC_WORD(number, struct definition, member),
+#define TEXT(number, member, most)             CODEC_TEXT_OR_NULL(number, struct definition, member, LIMIT_TEXT_SIZE_MAX),
+#define PATH(number, member, most)             TEXT(number, member, most)
+#define WORD(number, member, most)             SPAN(number, member, most)
+#define COUNT(number, member, most)            SPAN(number, member, most)
+#define LEVEL(number, member, most)            SPAN(number, member, (most) + 1)
+#define MILLI(number, member, most)            SPAN(number, member, most)
+#define LIST(number, member, most)             TEXT(number, member, most)
+#define OPTION_ROW(number, kind, member, most) kind(number, member, most)
+
+static const struct codec_field FIELDS[] = {
+    DEFINITION_OPTIONS(OPTION_ROW) // the single-valued options
+    CODEC_NAME(1, struct definition, namespace_name),
+    CODEC_NAME(2, struct definition, name),
+    CODEC_NUMBER(3, struct definition, life, 1, INT64_MAX),
+    CODEC_NUMBER(4, struct definition, version, 1, INT64_MAX),
+    CODEC_STAMP(5, struct definition, stamp),
+    CODEC_ID_OR_ZERO(6, struct definition, edited_from),
+    CODEC_COUNTER(7, struct definition, schedule_version),
+    CODEC_STAMP(8, struct definition, since),
+    CODEC_COUNTER(9, struct definition, authority_number),
+    CODEC_TEXTS(10, struct definition, needs, need_count, LIMIT_NEED_COUNT_MAX, LIMIT_NAME_SIZE_MAX),
+    CODEC_IDS(11, struct definition, settles, settle_count, LIMIT_SETTLED_COUNT_MAX),
+
+    CODEC_PARTS(20, struct definition, triggers, trigger_count, LIMIT_TRIGGER_COUNT_MAX,
+                struct definition_trigger, &TRIGGER),
+    CODEC_TEXT(21, struct definition, zone, LIMIT_NAME_SIZE_MAX),
+    CODEC_NUMBER(24, struct definition, catch_up, 0, DEFINITION_CATCH_UP_ALL),
+    CODEC_SPAN(25, struct definition, catch_up_within_ms),
+    CODEC_SPAN(26, struct definition, catch_up_spread_ms),
+    CODEC_INSTANT(27, struct definition, not_before_ms),
+    CODEC_INSTANT(28, struct definition, not_after_ms),
+    CODEC_COUNTER(29, struct definition, due_count),
+
+    CODEC_TEXTS(30, struct definition, argv, argument_count, LIMIT_ARGUMENT_COUNT_MAX,
+                LIMIT_DEFINITION_SIZE_MAX),
+    CODEC_TEXT_OR_NULL(31, struct definition, shell, LIMIT_DEFINITION_SIZE_MAX),
+    CODEC_PARTS(34, struct definition, environment, environment_count, LIMIT_ENVIRONMENT_COUNT_MAX,
+                struct definition_pair, &VARIABLE),
+    CODEC_TEXT_OR_NULL(35, struct definition, standard_input, LIMIT_DEFINITION_SIZE_MAX),
+    CODEC_ANY(39, struct definition, event_input),
+
+    CODEC_PARTS(40, struct definition, blackouts, blackout_count, LIMIT_BLACKOUT_COUNT_MAX,
+                struct definition_blackout, &BLACKOUT),
+
+    CONDITIONS_ROW(90, struct definition, when),
+    CODEC_LABELS(51, struct definition, where),
+    CODEC_TEXTS(150, struct definition, not_nodes, not_node_count, LIMIT_NOT_NODE_COUNT_MAX,
+                LIMIT_NAME_SIZE_MAX),
+    CODEC_STAMP(152, struct definition, retry_since),
+    CODEC_NUMBER(55, struct definition, guarantee, 0, DEFINITION_AT_MOST_ONCE),
+    CODEC_NUMBER(56, struct definition, retry_times, 0, LIMIT_RETRY_COUNT_MAX),
+    CODEC_SPAN(57, struct definition, retry_delay_ms),
+    CODEC_ANY(58, struct definition, retry_growth_milli),
+    CODEC_SPAN(59, struct definition, keep_ms),
+    CODEC_ANY(60, struct definition, keep_runs),
+    CODEC_NAME_OR_EMPTY(110, struct definition, group.name),
+    CODEC_NUMBER(111, struct definition, group.limit, 0, LIMIT_GROUP_COUNT_MAX),
+    CODEC_NAME_OR_EMPTY(112, struct definition, group.per),
+    RESOURCES_ROW(65, struct definition, demand),
+    CODEC_ANY(80, struct definition, retry_is_linear),
+    CODEC_SPAN(81, struct definition, retry_jitter_ms),
+    CODEC_NUMBER(50, struct definition, spread, 0, DEFINITION_SPREAD_ALL),
+    CODEC_NUMBER(100, struct definition, parts.kind, 0, PARTS_ROLLING),
+    CODEC_NUMBER(101, struct definition, parts.count, 0, PARTS_COUNT_MAX),
+    CODEC_NUMBER(102, struct definition, parts.canary_count, 0, PARTS_COUNT_MAX),
+    CODEC_NUMBER(103, struct definition, parts.batch_count, 0, PARTS_COUNT_MAX),
+    CODEC_NUMBER(104, struct definition, parts.batch_percent, 0, 100),
+    CODEC_SPAN(105, struct definition, parts.wait_ms),
+    CODEC_NUMBER(106, struct definition, parts.failed_percent, 0, 100),
+};
+static const struct codec_record DEFINITION = {
+    CODEC_ROWS(FIELDS, struct definition), .descriptor = &katydid__definition__definition__descriptor,
+    .body_max = LIMIT_DEFINITION_SIZE_MAX, .read = definition_check};
+
+CODEC_FUNCTIONS(definition, struct definition, DEFINITION);
+
+static struct hash definition_hash(const char *tag, const struct definition *definition)
+{
+    CLEANUP(buffer_deinit) struct buffer body = {0};
+    definition_encode(definition, &body);
+    return hash_tagged(tag, buffer_view(&body));
+}
+
+const char *definition_find_unmet_need(const struct definition *definition)
+{
+    return definition->need_count ? definition->needs[0] : NULL;
+}
+
+uint32_t definition_parallel_count(const struct definition *definition)
+{
+    if (definition->max_parallel)
+        return definition->max_parallel;
+    return definition->busy == DEFINITION_BUSY_ALLOW ? LIMIT_PARALLEL_COUNT_MAX : 1;
+}
+
+bool definition_allows_name(const struct definition *definition, const char *node)
+{
+    for (size_t i = 0; i < definition->not_node_count; i++)
+        if (strcmp(definition->not_nodes[i], node) == 0)
+            return false;
+    return !definition->node[0] || strcmp(definition->node, node) == 0;
+}
+
+bool definition_chooses_nodes(const struct definition *definition)
+{
+    return definition->node[0] || definition->where.count || definition->not_node_count ||
+           definition->prefer[0];
+}
+
+const char *definition_channel_name(const char *job)
+{
+    static const char PREFIX[] = DEFINITION_CHANNELS "/";
+    return strncmp(job, PREFIX, strlen(PREFIX)) == 0 ? job + strlen(PREFIX) : NULL;
+}
+
+void definition_set_version(struct definition *definition, const struct definition *of)
+{
+    definition->life = of->life;
+    definition->version = of->version;
+    definition->stamp = of->stamp;
+    definition->edited_from = of->edited_from;
+    definition->settles = of->settles;
+    definition->settle_count = of->settle_count;
+    definition->schedule_version = of->schedule_version;
+    definition->since = of->since;
+    definition->retry_since = of->retry_since;
+    definition->authority_number = of->authority_number;
+}
+
+struct hash definition_content(const struct definition *definition)
+{
+    struct definition content = *definition;
+    definition_set_version(&content, &(struct definition){0});
+    return definition_hash("katydid-content-1", &content);
+}
+
+struct hash definition_schedule(const struct definition *definition)
+{
+    struct definition schedule = {
+        .triggers = definition->triggers,
+        .trigger_count = definition->trigger_count,
+        .zone = definition->zone,
+        .gap = definition->gap,
+        .overlap = definition->overlap,
+        .not_before_ms = definition->not_before_ms,
+        .not_after_ms = definition->not_after_ms,
+        .due_count = definition->due_count,
+        .blackouts = definition->blackouts,
+        .blackout_count = definition->blackout_count,
+        .spread = definition->spread,
+        .parts = {.kind = definition->parts.kind, .count = definition->parts.count},
+    };
+    return definition_hash("katydid-schedule-1", &schedule);
+}

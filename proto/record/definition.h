@@ -1,0 +1,224 @@
+// definition.h - the job definition, a record signed by an operator (kind 20).
+//
+// Decoding follows the conventions of proto/record/authority.h. Durations and instants are in milliseconds. A zero
+// duration or count selects the default (DEFINITION_..._DEFAULT below), so a record holds only what its
+// author specified. The encoder omits empty text, so NULL and "" are equivalent.
+#ifndef PROTO_RECORD_DEFINITION_H
+#define PROTO_RECORD_DEFINITION_H
+
+#include "proto/record/authority.h"
+#include "proto/record/conditions.h"
+#include "proto/record/definition_options.h"
+#include "proto/record/spread.h"
+#include "proto/record/resources.h"
+
+enum definition_trigger_kind {
+    DEFINITION_CRON = 1,
+    DEFINITION_EVERY,
+    DEFINITION_AT,
+    DEFINITION_EVENT,
+    DEFINITION_AFTER,
+    DEFINITION_BOOT,
+    DEFINITION_MEMBER,
+    DEFINITION_FILE,
+    DEFINITION_NEWS,
+};
+enum definition_from { DEFINITION_FROM_OPERATORS, DEFINITION_FROM_NODES, DEFINITION_FROM_ANY };
+enum definition_outcome { DEFINITION_OUTCOME_OK, DEFINITION_OUTCOME_NOT_OK, DEFINITION_OUTCOME_ANY };
+// Bits of definition_trigger.changes.
+enum definition_file_change {
+    DEFINITION_FILE_CREATE = 1,
+    DEFINITION_FILE_CHANGE = 2,
+    DEFINITION_FILE_REMOVE = 4,
+    DEFINITION_FILE_MOVE = 8,
+    DEFINITION_FILE_ALL = 15,
+};
+enum definition_member_change {
+    DEFINITION_MEMBER_JOIN = 1,
+    DEFINITION_MEMBER_LEAVE = 2,
+    DEFINITION_MEMBER_DEAD = 4,
+    DEFINITION_MEMBER_ALL = 7,
+};
+enum definition_subject { DEFINITION_OF_JOBS = 1, DEFINITION_OF_MACHINES = 2, DEFINITION_OF_ALL = 3 };
+enum definition_catch_up { DEFINITION_CATCH_UP_LAST, DEFINITION_CATCH_UP_NONE, DEFINITION_CATCH_UP_ALL };
+enum definition_guarantee { DEFINITION_AT_LEAST_ONCE, DEFINITION_AT_MOST_ONCE };
+
+// Sizes of the name tables below, which are indexed by enum value or bit number.
+enum {
+    DEFINITION_FROM_COUNT = 3,
+    DEFINITION_OUTCOME_COUNT = 3,
+    DEFINITION_FILE_CHANGE_COUNT = 4,
+    DEFINITION_MEMBER_CHANGE_COUNT = 3,
+    DEFINITION_SUBJECT_COUNT = 2,
+};
+extern const char *const definition_from_words[DEFINITION_FROM_COUNT];
+extern const char *const definition_outcomes[DEFINITION_OUTCOME_COUNT];
+extern const char *const definition_file_changes[DEFINITION_FILE_CHANGE_COUNT];
+extern const char *const definition_member_changes[DEFINITION_MEMBER_CHANGE_COUNT];
+extern const char *const definition_subjects[DEFINITION_SUBJECT_COUNT];
+// Returns the name of a single file change bit.
+const char *definition_file_change_text(enum definition_file_change change);
+
+#define DEFINITION_CHANNELS "notify" // namespace of the alert channel jobs that `katydid notify` creates
+
+#define DEFINITION_TIME_LIMIT_MS_DEFAULT (24LL * 3600 * 1000)
+#define DEFINITION_TIME_LIMIT_MS_NONE    LIMIT_PERIOD_MS_MAX // ten years: `time_limit: none`
+#define DEFINITION_GRACE_MS_DEFAULT      10000LL
+#define DEFINITION_KEEP_MS_DEFAULT       (30LL * 24 * 3600 * 1000)
+#define DEFINITION_KEEP_RUNS_DEFAULT     100
+#define DEFINITION_PRIORITY_DEFAULT      50
+// The runner denies a start that has waited for a day
+#define DEFINITION_WAIT_LIMIT_MS_MAX (23LL * 3600 * 1000)
+
+struct definition_trigger {
+    enum definition_trigger_kind kind;
+    const char *expression; // cron: the expression; otherwise NULL
+    uint64_t period_ms;     // every: the interval
+    int64_t anchor_ms;
+    bool from_end;              // every: measure from the end of the previous run instead of the anchor
+    const int64_t *instants_ms; // at: the times, strictly ascending
+    size_t instant_count;
+    uint64_t expires_ms;
+    const char *name; // event: "namespace/pattern"; file: file name pattern, or NULL for `path` itself
+    enum definition_from from; // event: accepted emitters; a node must also match `where` and `node`
+    struct labels where;       // event, member: only nodes with these labels
+    char node[NAME_ROOM];      // event, member: only the node with this name, or "" for any
+    uint64_t quiet_ms;         // event, file: debounce; fire after this long without further events
+    uint64_t throttle_ms;      // event, file: minimum interval between runs
+    const char *path;          // file: absolute path to watch
+    uint32_t changes;          // file, member, news: non-empty bit set of what to react to
+    const char *const *jobs;   // after, news: distinct "namespace/name" patterns
+    size_t job_count;
+    bool all;    // after: fire when all upstream jobs have ended, instead of on each
+    bool latest; // after, with `all`: use each job's latest result, not those of one due time
+    enum definition_outcome outcome; // after: the required upstream outcome
+    uint64_t delay_ms; // boot: delay after boot; news: how long a problem must last before alerting
+};
+
+struct definition_pair {
+    const char *key;
+    const char *value;
+};
+
+struct definition_blackout {
+    const char *expression; // cron expression in the job's zone for the start times, or NULL to use from_ms
+    int64_t from_ms;
+    uint64_t length_ms;
+};
+
+struct definition_group { // a concurrency limit shared by jobs of one namespace (node/core/groups/concurrency_groups.h)
+    char name[NAME_ROOM]; // "" if the job is in no group; the other fields are then unset
+    uint32_t limit;       // concurrent runs, 1 to LIMIT_GROUP_COUNT_MAX
+    char per[NAME_ROOM];  // label key to apply the limit per value, or "" for fleet-wide
+};
+
+#define DEFINITION_SPAN_MEMBER(member)               uint64_t member;
+#define DEFINITION_SIZE_MEMBER(member)               uint64_t member;
+#define DEFINITION_COUNT_MEMBER(member)              uint32_t member;
+#define DEFINITION_LEVEL_MEMBER(member)              uint32_t member;
+#define DEFINITION_MILLI_MEMBER(member)              uint32_t member;
+#define DEFINITION_LIST_MEMBER(member)               const char *member;
+#define DEFINITION_NAME_MEMBER(member)               char member[NAME_ROOM];
+#define DEFINITION_USER_MEMBER(member)               char member[NAME_ROOM];
+#define DEFINITION_TEXT_MEMBER(member)               const char *member;
+#define DEFINITION_PATH_MEMBER(member)               const char *member;
+#define DEFINITION_WORD_MEMBER(member)               enum definition_##member member;
+#define DEFINITION_MEMBER(number, kind, member, max) DEFINITION_##kind##_MEMBER(member)
+
+struct definition {
+    char namespace_name[NAME_ROOM];
+    char name[NAME_ROOM];
+    uint64_t life; // the job's incarnation; always odd
+    uint64_t version;
+    uint64_t stamp;
+    struct hash edited_from;    // record id of the previous version, or zero for the first
+    const struct hash *settles; // record ids of conflicting versions that this one deliberately overrides
+    size_t settle_count;
+    uint64_t schedule_version; // starts at 1 in each incarnation and increases with each schedule change
+    uint64_t since;            // stamp after which this schedule version produces due times
+    uint64_t retry_since;      // stamp; attempts that ended before it are not retried
+    uint64_t authority_number;
+    const char *const *needs;
+    size_t need_count;
+
+    const struct definition_trigger *triggers;
+    size_t trigger_count;
+    // "UTC", "Europe/Berlin", "local" or "TZ=JST-9"; never empty or outside the zone directory
+    const char *zone;
+    enum definition_catch_up catch_up;
+    uint64_t catch_up_within_ms;
+    uint64_t catch_up_spread_ms; // spread catch-up runs over this period, by a hash of job and node
+    int64_t not_before_ms;       // earliest due time, or 0 for no limit
+    int64_t not_after_ms;        // latest due time, or 0 for no limit
+    uint64_t due_count;          // maximum number of due times per calendar trigger, or 0 for no limit
+    const struct definition_blackout *blackouts;
+    size_t blackout_count;
+
+    const char *const *argv; // exactly one of `argv` and `shell` is set
+    size_t argument_count;
+    const char *shell; // shell command, or NULL if `argv` is used
+    // Keys are distinct, have no '=' and do not start with KATYDID_
+    const struct definition_pair *environment;
+    size_t environment_count;
+    const char *standard_input; // text for stdin, or NULL for /dev/null
+    bool event_input;           // pass the triggering event's data on stdin; excludes standard_input
+
+    struct conditions when;
+    struct labels where;
+    const char *const *not_nodes; // names of excluded nodes
+    size_t not_node_count;
+    struct resources demand;
+    struct definition_group group;
+    enum definition_spread spread;
+    struct parts parts; // fan-out settings; if set, `spread` is DEFINITION_SPREAD_ONE
+    enum definition_guarantee guarantee;
+    uint32_t retry_times; // <= LIMIT_RETRY_COUNT_MAX
+    uint64_t retry_delay_ms;
+    uint32_t retry_growth_milli;
+    bool retry_is_linear;     // wait k * retry_delay_ms after attempt k; excludes retry_growth_milli
+    uint64_t retry_jitter_ms; // maximum jitter added to each retry delay
+    uint64_t keep_ms;
+    uint32_t keep_runs;
+
+    // The single-valued options. 0, NULL or "" selects the default.
+    DEFINITION_OPTIONS(DEFINITION_MEMBER)
+};
+
+enum {
+    DEFINITION_MALFORMED = 1,
+};
+
+int definition_decode(struct bytes body, struct arena *arena, struct definition *ret) WARN_UNUSED;
+void definition_encode(const struct definition *definition, struct buffer *out);
+
+// Returns a feature that the definition requires and this version lacks, or NULL. Unknown fields are skipped,
+// so a later version lists a feature in `needs` if ignoring it would run the job incorrectly. This version
+// writes no `needs` and provides none.
+const char *definition_find_unmet_need(const struct definition *definition);
+// Maximum concurrent runs of the job on one node
+uint32_t definition_parallel_count(const struct definition *definition);
+
+// Returns true if the job's `node` and `not_nodes` settings allow the node with this name.
+bool definition_allows_name(const struct definition *definition, const char *node);
+// Returns true if the job restricts or prefers nodes by name or label.
+bool definition_chooses_nodes(const struct definition *definition);
+
+// Prefix that marks a zone as a POSIX TZ rule, which needs no file. Without a required prefix, `UTC+2` would
+// parse as a rule meaning two hours west of UTC.
+#define DEFINITION_ZONE_RULE "TZ="
+const char *definition_zone_rule(const char *zone); // returns the rule within `zone`, or NULL for a zone name
+
+// Returns the channel name of an alert channel job ("phone" for "notify/phone"), or NULL for any other job.
+const char *definition_channel_name(const char *job);
+
+// Copies the version metadata (incarnation, versions, stamps, edit history) from `of`, leaving the job's
+// settings unchanged.
+void definition_set_version(struct definition *definition, const struct definition *of);
+// Returns a hash of the job's settings, without the version metadata. `apply` skips a job whose hash is
+// unchanged.
+struct hash definition_content(const struct definition *definition);
+// Returns a hash of everything that determines due times: triggers, zone, calendar modifiers and spread. The
+// schedule version increases when it changes. Jitter is excluded, because it moves starts and not due times.
+struct hash definition_schedule(const struct definition *definition);
+
+#endif

@@ -1,0 +1,159 @@
+// ledger.h - the records of the signed run history: claims, results, skip records, cursors and log segments
+// (kinds 40, 42-45).
+//
+// A record body is a list of items of one kind from one signer, so that one signature covers a whole commit.
+// An item's id is (record id, index). Decoding follows proto/record/authority.h; each decoder returns 0 or
+// LEDGER_MALFORMED.
+#ifndef PROTO_RECORD_LEDGER_H
+#define PROTO_RECORD_LEDGER_H
+
+#include "proto/record/authority.h"
+
+enum {
+    LEDGER_MALFORMED = 1,
+};
+
+// The order matters: the outcome of an occurrence is the highest status among its runs and skip records.
+enum ledger_status {
+    LEDGER_OPEN = 0,
+    LEDGER_DENIED,
+    LEDGER_BLOCKED,
+    LEDGER_MISSED,
+    LEDGER_SKIPPED,
+    LEDGER_LOST,
+    LEDGER_CANCELLED,
+    LEDGER_TIMEOUT,
+    LEDGER_FAILED,
+    LEDGER_OK,
+};
+const char *ledger_status_text(enum ledger_status status); // "open" ... "ok"
+
+enum ledger_trait {
+    // The command failed or timed out; counts for retries and the circuit breaker
+    LEDGER_IS_COMMAND_FAILURE = 1,
+    LEDGER_IS_FAILURE = 2,       // a command failure, or the run was lost
+    LEDGER_IS_NOT_RUN = 4,       // the occurrence ended without a run
+    LEDGER_IS_PROBLEM = 8,       // needs an operator's attention
+    LEDGER_IS_UNSUCCESSFUL = 16, // final and not ok
+};
+bool ledger_status_is(enum ledger_status status, enum ledger_trait trait);
+
+struct ledger_epoch { // ownership epoch; ordered by number, then node id
+    uint64_t number;
+    struct node_id node;
+};
+int ledger_epoch_compare(const struct ledger_epoch *a, const struct ledger_epoch *b);
+
+struct ledger_occurrence {
+    char job[NAME_JOB_ROOM]; // "namespace/name"
+    uint64_t life;           // the job's incarnation; always odd
+    // 0 for a manual run, which is independent of schedule changes.
+    uint64_t schedule_version;
+    uint16_t trigger;      // index in the definition, or OCCURRENCE_ORDER for a manual run
+    struct node_id target; // target node, or zero for any
+    int64_t due_ms; // due time before jitter, or 0 if `cause` identifies the occurrence; a backfill has both
+    struct hash cause; // id of the run request, hash of the trigger event, or zero
+};
+
+struct ledger_claim { // kind 40: assigns an attempt of an occurrence to a node
+    struct ledger_occurrence occurrence;
+    struct run_id run; // run id for the first due time
+    struct node_id executor;
+    uint64_t executor_generation;
+    uint32_t attempt; // 1..LIMIT_ATTEMPT_MAX
+    struct ledger_epoch epoch;
+    struct ledger_epoch follows; // the preceding epoch, or zero if none
+    struct hash definition;
+    uint32_t count; // number of due times covered, step_ms apart; 1..LIMIT_CLAIM_COUNT_MAX
+    uint64_t step_ms;
+    int64_t at_ms;
+};
+
+struct ledger_usage {      // timing and resource usage of a run; 0 means none or unknown
+    uint64_t waited_ms;    // time spent in the queue
+    uint64_t frozen_ms;    // time spent frozen, which does not count as run time
+    uint64_t cpu_ms;       // CPU time of all the run's processes
+    uint64_t memory_bytes; // peak memory use
+    uint64_t written_bytes;
+    int64_t predicted_start_ms, predicted_end_ms; // the first prediction made for the run
+};
+// Codec table, usable from any .proto file (proto/codec/codec.h)
+extern const struct codec_record ledger_usage_record;
+
+struct ledger_result { // kind 42: the result of a run, signed by its executor
+    struct ledger_occurrence occurrence;
+    struct run_id run;
+    uint32_t attempt;
+    enum ledger_status status; // not LEDGER_OPEN
+    const char *reason;        // packed reason (proto/reason/reason.h), or ""
+    int64_t started_ms;        // 0 if the command never started
+    int64_t ended_ms;
+    int32_t exit_code; // -1 if the command did not exit normally
+    int32_t signal;    // signal that ended the command, or 0
+    uint64_t output_bytes;
+    struct hash log; // hash of the last log segment, or zero if there was no output
+    uint32_t count;  // number of due times; above 1 for a range of `ok` runs with exit 0 and no output
+    uint64_t step_ms;
+    const uint32_t *late_ms; // start delays of a range's runs after the first (count - 1 items), or NULL
+    const uint32_t *took_ms; // durations of the same runs, or NULL
+    uint64_t generation;
+    struct hash definition;
+    struct ledger_usage usage; // for a range, the usage of its first run
+};
+// Returns the claim's index-th due time
+int64_t ledger_claim_due_ms(const struct ledger_claim *claim, uint32_t index);
+// Return the due, start and end time of the index-th run in a result.
+int64_t ledger_result_due_ms(const struct ledger_result *result, uint32_t index);
+int64_t ledger_result_started_ms(const struct ledger_result *result, uint32_t index);
+int64_t ledger_result_ended_ms(const struct ledger_result *result, uint32_t index);
+
+struct ledger_verdict {                  // kind 43: a skip record, the outcome of due times that had no run
+    struct ledger_occurrence occurrence; // due_ms is the first due time of the range
+    int64_t last_due_ms;
+    uint64_t count;            // number of due times; 1 if and only if last_due_ms equals due_ms
+    enum ledger_status status; // LEDGER_DENIED..LEDGER_CANCELLED; other statuses need a run
+    const char *reason;        // packed (proto/reason/reason.h)
+    int64_t at_ms;
+};
+
+struct ledger_cursor { // kind 44: the due time up to which a trigger has been processed
+    char job[NAME_JOB_ROOM];
+    uint64_t life;
+    uint64_t schedule_version;
+    uint16_t trigger;
+    struct node_id target;
+    int64_t decided_ms;
+    struct ledger_epoch epoch;
+};
+
+struct ledger_segment { // kind 45: a hash-chained chunk of a run's output
+    struct run_id run;
+    uint32_t index;
+    struct hash previous;
+    struct hash hash; // hash of previous, run, index, offset, stream, time and data; checked by the decoder
+    uint64_t offset;  // position in the run's output, counting dropped bytes
+    uint8_t stream;   // 1 stdout, 2 stderr, 0 a note from the agent that output was dropped
+    int64_t at_ms;
+    struct bytes data;
+};
+
+// Decoders write *ret_items (in the arena) and *ret_count (1..LIMIT_LEDGER_ITEM_COUNT_MAX).
+int ledger_claims_decode(struct bytes body, struct arena *arena, struct ledger_claim **ret_items,
+                         size_t *ret_count) WARN_UNUSED;
+void ledger_claims_encode(const struct ledger_claim *items, size_t count, struct buffer *out);
+int ledger_results_decode(struct bytes body, struct arena *arena, struct ledger_result **ret_items,
+                          size_t *ret_count) WARN_UNUSED;
+void ledger_results_encode(const struct ledger_result *items, size_t count, struct buffer *out);
+int ledger_verdicts_decode(struct bytes body, struct arena *arena, struct ledger_verdict **ret_items,
+                           size_t *ret_count) WARN_UNUSED;
+void ledger_verdicts_encode(const struct ledger_verdict *items, size_t count, struct buffer *out);
+int ledger_cursors_decode(struct bytes body, struct arena *arena, struct ledger_cursor **ret_items,
+                          size_t *ret_count) WARN_UNUSED;
+void ledger_cursors_encode(const struct ledger_cursor *items, size_t count, struct buffer *out);
+int ledger_segments_decode(struct bytes body, struct arena *arena, struct ledger_segment **ret_items,
+                           size_t *ret_count) WARN_UNUSED;
+void ledger_segments_encode(const struct ledger_segment *items, size_t count, struct buffer *out);
+
+struct hash ledger_segment_hash(const struct ledger_segment *segment);
+
+#endif

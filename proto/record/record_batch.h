@@ -1,0 +1,17 @@
+// record_batch.h - a batch of signed records, encoded as {length u32 | envelope}*.
+//
+// A joining node stores the records it receives in this form. Nothing is verified here except the lengths,
+// against LIMIT_RECORD_SIZE_MAX.
+#ifndef PROTO_RECORD_RECORD_BATCH_H
+#define PROTO_RECORD_RECORD_BATCH_H
+
+#include "proto/base/bytes.h"
+#include "proto/base/limits.h"
+
+void parcel_add(struct buffer *parcel, struct bytes envelope);
+
+// Walks from reader = reader_of(parcel) on. False at the end, and where a length does not fit what is left
+// or is out of bounds: then reader.failed is set.
+bool parcel_next(struct reader *reader, struct bytes *ret_envelope) WARN_UNUSED;
+
+#endif

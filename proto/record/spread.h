@@ -1,0 +1,43 @@
+// spread.h - fan-out: one due time executed as several tasks, on N nodes, in K shards, or rolling over all
+// nodes.
+//
+// A fan-out job has one owner like any other, and each due time has one untargeted occurrence, the fan-out
+// run, which executes no command. Each task is a separate occurrence with its own attempts, results and log.
+// It differs from the fan-out run only in its target: the node for a rolling job, or otherwise a task number
+// encoded as a node id.
+#ifndef PROTO_RECORD_SPREAD_H
+#define PROTO_RECORD_SPREAD_H
+
+#include "proto/base/ids.h"
+
+enum parts_kind {
+    PARTS_NONE,
+    PARTS_NODES,   // `spread: N`: each task on a different node
+    PARTS_SHARDS,  // `spread: shards K`: each task on the best node, which may get several
+    PARTS_ROLLING, // `spread: all` with `rolling`: one task per matching node, in batches
+};
+
+enum { PARTS_COUNT_MAX = 256 };
+
+struct parts {
+    enum parts_kind kind;
+    uint32_t count; // number of nodes or shards (at least 2), or 0 for other kinds
+    // Only for rolling jobs:
+    uint32_t canary_count;   // nodes that run first; any failure among them stops the rollout
+    uint32_t batch_count;    // nodes per batch; 1 if this and batch_percent are both 0
+    uint32_t batch_percent;  // batch size as a percentage of the nodes, at least one node
+    uint64_t wait_ms;        // pause between batches
+    uint32_t failed_percent; // stop when more than this percentage of the nodes have failed
+};
+
+struct parts_place {
+    uint16_t number; // task number from 1, or 0 if not a numbered task
+    uint16_t count;
+};
+
+bool parts_are_valid(const struct parts *parts);
+struct node_id parts_target(struct parts_place place); // encodes a task number as a target; zero for number 0
+// Decodes a target; number 0 if it is zero or a real node
+struct parts_place parts_place_of(const struct node_id *target);
+
+#endif

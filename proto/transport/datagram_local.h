@@ -1,0 +1,97 @@
+// datagram_local.h - the peer table of the datagram protocol: pairwise keys and session state.
+//
+// See proto/transport/datagram.h for the packet formats and the handshake. Peers are looked up by the index in a packet
+// or by node id. The caller owns each peer (about 400 bytes), which must not move in memory while it is in
+// the table.
+#ifndef PROTO_TRANSPORT_DATAGRAM_LOCAL_H
+#define PROTO_TRANSPORT_DATAGRAM_LOCAL_H
+
+#include "proto/transport/dh.h"
+#include "proto/transport/replay_window.h"
+
+enum {
+    DATAGRAM_SESSION_SIZE = 16,
+    DATAGRAM_QUESTION_SIZE = 16,
+    DATAGRAM_KEY_SIZE = 32,
+};
+
+struct datagram_session { // random id of a process, renewed on restart or resume
+    uint8_t b[DATAGRAM_SESSION_SIZE];
+};
+
+struct datagram_question { // random challenge that an answer must echo
+    uint8_t b[DATAGRAM_QUESTION_SIZE];
+};
+
+enum datagram_state { DATAGRAM_STRANGER, DATAGRAM_GREETED, DATAGRAM_ESTABLISHED };
+enum datagram_direction { DATAGRAM_SENDING, DATAGRAM_RECEIVING };
+
+struct datagram_peer {
+    struct node_id id; // must be the first member
+    struct public_key key;
+    uint32_t index; // our index for the peer, which its packets to us carry
+    enum datagram_state state;
+    bool has_secret;
+    uint8_t secret[DATAGRAM_KEY_SIZE]; // pairwise secret, computed on first use
+    uint64_t settled;                  // our answers numbered up to this can no longer start a new session
+    bool asked;                        // `question` is waiting for an answer
+    struct datagram_question question;
+    // Valid in the GREETED and ESTABLISHED states:
+    struct datagram_session session; // the peer's session
+    uint32_t remote_index;           // the peer's index for us
+    uint64_t answer_number;          // number of the peer's answer, echoed in our first packets
+    uint8_t send_key[DATAGRAM_KEY_SIZE];
+    uint8_t receive_key[DATAGRAM_KEY_SIZE];
+    struct replay_window window;
+};
+
+struct datagram_local {
+    struct fleet_id fleet;
+    struct node_id id;
+    struct dh_secret secret;
+    struct public_key key;
+    struct datagram_session session;
+    uint64_t sequence; // last sequence number used, shared by packets and answers
+    uint32_t index_base;
+    struct datagram_peer **by_index; // owned array of borrowed peers; NULL in free slots
+    size_t index_count, index_capacity;
+    struct datagram_peer **by_id; // owned array of borrowed peers, sorted by id
+    size_t peer_count, peer_capacity;
+};
+
+struct datagram_local_options {
+    struct fleet_id fleet;
+    struct node_id id;
+    struct dh_secret secret;
+    struct datagram_session session; // random, and never reused by another process
+    uint32_t index_base;             // random, so that a stale index rarely matches a peer
+};
+
+void datagram_local_init(struct datagram_local *local, const struct datagram_local_options *options);
+void datagram_local_deinit(struct datagram_local *local); // erases the keys; the caller still owns the peers
+// Starts a new local session, for example after a suspend. Old packets become invalid and all peers need a
+// new handshake.
+void datagram_local_renew(struct datagram_local *local, const struct datagram_session *session);
+
+// Initializes `peer` and adds it. Returns false if the id or key is our own, or the id is already present.
+bool datagram_local_add(struct datagram_local *local, struct datagram_peer *peer, const struct node_id *id,
+                        const struct public_key *key) WARN_UNUSED;
+// Also erases the peer's keys
+void datagram_local_remove(struct datagram_local *local, struct datagram_peer *peer);
+struct datagram_peer *datagram_local_find(const struct datagram_local *local, const struct node_id *id);
+struct datagram_peer *datagram_local_find_index(const struct datagram_local *local, uint32_t index);
+
+// Derives the key for one direction: for the peer's session `remote`, or for handshake packets if `remote` is
+// NULL.
+void datagram_local_key(const struct datagram_local *local, struct datagram_peer *peer,
+                        const struct datagram_session *remote, enum datagram_direction direction,
+                        uint8_t ret_key[DATAGRAM_KEY_SIZE]);
+
+// Returns true if `session` is the peer's current session.
+bool datagram_local_is_in(const struct datagram_peer *peer, const struct datagram_session *session);
+// Makes `session` the peer's current session and treats sequence numbers up to `floor` as used. Does not
+// change peer->state.
+void datagram_local_adopt(const struct datagram_local *local, struct datagram_peer *peer,
+                          const struct datagram_session *session, uint64_t floor);
+
+#endif

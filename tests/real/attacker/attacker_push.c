@@ -1,0 +1,72 @@
+// attacker_push.c - a malicious node that sends invalid records over a properly authenticated link.
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "proto/peer/message.h"
+#include "tests/real/attacker/attacker.h"
+
+static void send_list(struct stream *stream, char **paths, int count)
+{
+    struct buffer envelopes[LIAR_FILE_COUNT_MAX] = {0}, body = {0};
+    struct bytes items[LIAR_FILE_COUNT_MAX];
+    for (int i = 0; i < count; i++) {
+        liar_read(paths[i], &envelopes[i]);
+        items[i] = buffer_view(&envelopes[i]);
+    }
+    message_list_encode(items, (size_t)count, &body);
+    if (stream_send(stream, MESSAGE_RECORDS, buffer_view(&body)) != 0)
+        liar_fail("the records are too large for one frame");
+    // Messages are handled in order, so the reply to this query proves that the records were processed.
+    buffer_clear(&body);
+    buffer_add_u64(&body, 1);
+    if (stream_send(stream, MESSAGE_AUTHORITY, buffer_view(&body)) != 0)
+        liar_fail("the stream is not open");
+    for (int i = 0; i < count; i++)
+        buffer_deinit(&envelopes[i]);
+    buffer_deinit(&body);
+}
+
+// Returns true if the event is the reply to the final authority log query.
+static bool is_authority(const struct stream_event *event)
+{
+    struct arena arena = {0};
+    struct message_list list;
+    bool is = event->type == MESSAGE_RECORDS && message_list_decode(event->payload, &arena, &list) == 0 &&
+              list.count > 0 && list.items[0].size > 0 && list.items[0].data[0] == ENVELOPE_AUTHORITY;
+    arena_deinit(&arena);
+    return is;
+}
+
+// Consumes pending stream events. Returns true once the peer has processed all records.
+static bool read_events(struct stream *stream)
+{
+    struct stream_event event;
+    while (stream_next(stream, &event)) {
+        if (event.kind == STREAM_EVENT_BROKEN)
+            liar_fail("stream error: %s", stream_outcome_text(event.outcome));
+        if (event.kind == STREAM_EVENT_FRAME && is_authority(&event))
+            return true;
+        if (event.kind == STREAM_EVENT_FRAME && event.type == MESSAGE_AUTHORITY)
+            puts("it asks for our authority log");
+    }
+    return false;
+}
+
+int liar_push(int argc, char **argv)
+{
+    struct liar_link link;
+    if (argc - 2 > LIAR_FILE_COUNT_MAX)
+        liar_fail("at most %d records", LIAR_FILE_COUNT_MAX);
+    liar_link_open(&link, argv[0], argv[1]);
+    send_list(&link.stream, argv + 2, argc - 2);
+    do {
+        if (!liar_link_flush(&link))
+            liar_fail("cannot send to the node: %s", strerror(errno));
+        if (!liar_link_receive(&link))
+            liar_fail("cannot receive from the node: %s", strerror(errno));
+    } while (!read_events(&link.stream));
+    printf("%d records were handled\n", argc - 2);
+    liar_link_close(&link);
+    return 0;
+}

@@ -1,0 +1,68 @@
+# test_unprivileged_user.py - access by an unprivileged user to an agent that runs as root (`agent --group`).
+import grp
+import os
+import shutil
+import subprocess
+import unittest
+
+import fleet
+import network
+import fleet_case
+
+NOBODY = 65534
+
+
+@unittest.skipUnless(os.geteuid() == 0, "switching users requires root")
+class GroupAccess(fleet_case.FleetCase):
+    def colleague(self, *arguments, status=fleet.DONE, groups=(NOBODY,), stdin=""):
+        answer = subprocess.run(
+            [f"/proc/self/fd/{self.program}", "--dir", self.one.directory, *arguments], pass_fds=[self.program],
+            user=NOBODY, group=NOBODY - 1, extra_groups=groups, input=stdin, capture_output=True, text=True, check=False,
+            env={**self.fleet.environment, "KATYDID_KEYS": self.fleet.path("anna/keys")}, timeout=120 * fleet.PATIENCE)
+        self.assertEqual(answer.returncode, status, f"{arguments}: {answer.stderr}")
+        return answer.stdout + answer.stderr
+
+    def setUp(self):
+        self.program = os.open(fleet.BINARY, os.O_PATH)  # other users may lack access to the binary's directory
+        self.addCleanup(os.close, self.program)
+        os.mkdir(self.fleet.path("anna"))
+        shutil.chown(self.fleet.path("anna"), NOBODY)
+        self.one = self.fleet.node("one")
+
+    def test_group_member_can_read_and_act_within_key_scope(self):
+        one, add = self.one, ("--every", "1w", "--user", "nobody", "--directory", "/", "--", "echo", "mine")
+        one.init()
+        self.assertIn("groupadd no-such", one.run("agent", "--group", "no-such", status=fleet.USAGE).stderr)
+        one.start("--group", grp.getgrgid(NOBODY).gr_name)
+        one.add("backup", "--every", "1w", "--", "true")
+        self.assertIn("--group", self.colleague("jobs", groups=(), status=fleet.NO_AGENT))
+        self.assertIn("backup", self.colleague("jobs"))
+        self.assertIn("key request", self.colleague("add", "lab/a", *add, status=fleet.FAILED))
+
+        request = self.colleague("key", "request", "anna").splitlines()[0]
+        one.run("key", "grant", "-", "--namespace", "lab", "--user", "nobody", stdin=request)
+        self.colleague("add", "lab/a", *add)
+        self.assertIn("mine", self.colleague("run", "lab/a", "--wait") + self.colleague("logs", "lab/a"))
+        self.colleague("rm", "backup", status=fleet.FAILED)
+
+        one.run("restart")
+        passphrase = self.fleet.path("anna/passphrase")
+        with open(passphrase, "w", encoding="utf-8") as file:
+            file.write("a long enough one\n")
+        for command in (("drain",), ("clock", "trust"), ("emit", "deploy", "--as-node"), ("rejoin", "127.0.0.1:1"),
+                        ("backup", self.fleet.path("anna/copy"), "--passphrase-file", passphrase)):
+            self.assertIn("needs the node's key", self.colleague(*command, status=fleet.FAILED))
+        for command in ("leave", "restart"):
+            self.assertIn("run this as", self.colleague(command, status=fleet.FAILED))
+        self.assertIn("no problems", one.run("status").stdout)
+
+        listen = "--listen", f"{one.listen}:{network.PORT}"
+        one.run("restart", "--", *listen)
+        self.assertIn("--group", self.colleague("jobs", status=fleet.NO_AGENT))
+        self.assertFalse(os.path.exists(os.path.join(one.directory, "pin")))
+        one.run("restart", "--", *listen, "--group", grp.getgrgid(NOBODY).gr_name)
+        self.assertIn("backup", self.colleague("jobs"))
+
+
+if __name__ == "__main__":
+    fleet_case.main()

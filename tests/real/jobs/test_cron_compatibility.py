@@ -1,0 +1,76 @@
+# test_cron_compatibility.py - background processes and privilege gain, which cron permits, work only in jobs that opt in.
+import os
+import shutil
+import unittest
+
+import fleet
+import processes
+import fleet_case
+
+IS_ROOT = os.geteuid() == 0
+NEVER = ("--every", "3000d")
+
+
+def read(path):
+    if not os.path.exists(path):
+        return ""
+    with open(path, encoding="utf-8") as file:
+        return file.read()
+
+
+class CronCompatibility(fleet_case.FleetCase):
+    def leave_behind(self, node, name, *options):
+        """Runs a job that leaves three processes: in the run's process group, in a new session, and with an empty
+        environment. Returns their pids."""
+        path = self.fleet.path(name)
+        line = "; ".join(f"{how} sh -c 'echo $$ >> {path}; exec sleep 600' > /dev/null 2>&1 & true"
+                         for how in ("", "setsid", "env -i setsid"))
+        node.add(name, *NEVER, *options, "--shell", f"touch {path}; {line}; until [ $(wc -l < {path}) = 3 ]; do sleep 0.02; done")
+        node.run("run", name, "--wait")
+        return [int(word) for word in read(path).split()]
+
+    def test_background_processes_survive_only_if_job_opts_in(self):
+        node = self.fleet.first_node()
+        kept = self.leave_behind(node, "kept", "--background", "keep")
+        kept += self.leave_behind(node, "limited", "--background", "keep", "--process-limit", "1000")
+        node.run("restart")
+        killed = self.leave_behind(node, "killed")
+        fleet.wait_until(lambda: not any(map(processes.is_running, killed)), 30, "the plain job's background processes are gone")
+        self.assertEqual([processes.is_running(pid) for pid in kept], [True] * 6)
+
+    def test_background_process_can_keep_writing_output(self):
+        node = self.fleet.first_node()
+        go, done = self.fleet.path("go"), self.fleet.path("done")
+        node.add("talks", *NEVER, "--background", "keep", "--shell",
+                 f"(until [ -e {go} ]; do sleep 0.05; done; seq 100000 && seq 100000 >&2 && echo all > {done}) & echo begun")
+        node.run("run", "talks", "--wait")
+        self.assertEqual(node.run("logs", "talks").stdout, "begun\n")
+        node.agent.terminate()
+        node.agent.wait()
+        open(go, "w", encoding="utf-8").close()
+        fleet.wait_until(lambda: read(done), 30, "the background process finishes writing after the agent exits")
+        fleet.wait_until(lambda: fleet.DRAIN not in [processes.name_of(pid) for pid in processes.descendants_of(os.getpid())
+                                                     if processes.is_running(pid)], 30, "the output reader has exited")
+
+    @unittest.skipUnless(IS_ROOT and "NoNewPrivs:\t0" in read("/proc/self/status"), "needs root that may gain privileges")
+    def test_privilege_gain_needs_both_job_and_node_to_allow_it(self):
+        if os.statvfs(self.fleet.folder).f_flag & os.ST_NOSUID:
+            self.skipTest("setuid has no effect in this directory")
+        program, policy = shutil.copy("/usr/bin/id", self.fleet.path("id")), self.fleet.path("policy")
+        os.chmod(program, 0o4755)
+        open(policy, "w", encoding="utf-8").close()
+        node = self.fleet.node("one")
+        node.init()
+        node.start("--policy", policy)
+        for word in ("fixed", "gain"):
+            node.run("add", word, *NEVER, "--user", "nobody", "--privileges", word, "--", program)
+            node.run("run", word, "--wait")
+            self.assertEqual("euid=0" in node.run("logs", word).stdout, word == "gain")
+        with open(policy, "w", encoding="utf-8") as file:
+            file.write("deny privileges gain\n")
+        self.assertIn("denied by line 1", node.run("run", "gain", "--wait", status=None).stdout)
+        node.run("run", "fixed", "--wait")
+
+
+if __name__ == "__main__":
+    fleet_case.main()

@@ -1,0 +1,28 @@
+# test_descriptor_limit.py - with a low limit on open files, runs that do not fit wait for others to finish.
+import fleet
+import fleet_case
+
+OPEN_FILES = 256
+JOBS = 45  # only 32 can run at once
+
+
+class FewFiles(fleet_case.FleetCase):
+    def test_runs_wait_and_the_network_process_can_be_started_again(self):
+        node = self.fleet.node("one")
+        node.prefix = [*node.prefix, "prlimit", f"--nofile={OPEN_FILES}:{OPEN_FILES}"]
+        node.init()
+        node.start("--slots", "1024")
+        names = [f"job{number}" for number in range(JOBS)]
+        for name in names:
+            node.add(name, "--every", "30d", "--", "sleep", "4")
+        for name in names:
+            node.run("run", name)
+        before = node.network_process()
+        node.kill_network_process()
+        fleet.wait_until(lambda: node.find_network_process() not in (None, before), 30, "a new network process is running")
+        rows = fleet.wait_until(lambda: len(node.ended(None)) == JOBS and node.ended(None), 120, "all jobs have run")
+        self.assertEqual({row["outcome"] for row in rows}, {"ok"})
+
+
+if __name__ == "__main__":
+    fleet_case.main()

@@ -1,0 +1,109 @@
+# test_spread.py - job placement: on every node (even when partitioned), by label, by name, and when no node matches.
+import time
+
+import fleet
+import history
+import network
+import fleet_case
+import three_nodes
+
+
+class EveryNode(three_nodes.ThreeNodeCase):
+    network_kind = network.Namespaces
+    labels = {"bert": ["role=gateway"], "cleo": ["role=gateway"]}
+
+    def test_every_node_job_runs_during_partition(self):
+        self.each, self.gates = self.mark("each"), self.mark("gates")
+        self.nodes[0].add("each", "--every", "1s", "--spread", "all", "--shell", self.each.line)
+        self.nodes[0].add("gates", "--every", "1s", "--spread", "all", "--where", "role=gateway",
+                          "--shell", self.gates.line)
+        fleet.wait_until(lambda: len({node for _, _, node, _ in self.each.starts()}) == 3, 30, "the job runs on every node")
+        away = self.fleet.node("bert")
+        cut_ms = three_nodes.now_ms()
+        self.fleet.network.unplug(away.index)
+        for node in self.nodes:
+            fleet.wait_until(lambda: three_nodes.alive_count(node) < 3, 30, "the partition is detected")
+        time.sleep(fleet.count(5, 30))
+        # The isolated node's runs must be reported as unknown, because no other node can know them.
+        answer = self.nodes[0].ask("runs", "each", "--limit", "30", status=fleet.PARTIAL)
+        self.assertEqual((answer["complete"], answer["unreachable"]), (False, ["bert"]))
+        self.assertFalse([row for row in answer["items"] if row["node"] == "bert" and row["outcome"] and
+                          history.ms_of(row["due"]) > cut_ms + 1000], "another node recorded an outcome for the isolated node")
+        self.fleet.network.plug(away.index)
+        healed_ms = three_nodes.now_ms()
+        for node in self.nodes:
+            fleet.wait_until(lambda: three_nodes.alive_count(node) == 3, 30, "the network is restored")
+        self.check("each", self.each, {"anna", "bert", "cleo"}, cut_ms, healed_ms)
+        self.check("gates", self.gates, {"bert", "cleo"}, cut_ms, healed_ms)
+        self.check_replicated(away, healed_ms)
+
+    def check(self, job, mark, names, cut_ms, healed_ms):
+        starts = mark.starts()
+        self.assertEqual({node for _, _, node, _ in starts}, names)
+        self.assertEqual(len(starts), len({(due, node) for due, _, node, _ in starts}), "started twice")
+        for name in names:
+            dues = sorted(due for due, _, node, _ in starts if node == name and cut_ms < due < healed_ms)
+            self.assertTrue(dues and dues[-1] - dues[0] == (len(dues) - 1) * 1000, f"{name} missed due times of {job}")
+        for node in self.nodes:
+            rows = three_nodes.wait_settled(node, job)
+            for name in names:
+                own = [row for row in rows if name in (row["node"], row["owner"])]
+                count = history.check_every_due_time_once(own, 1000)
+                during = [row for row in own if cut_ms < history.ms_of(row["due"]) < healed_ms]
+                self.assertEqual({row["outcome"] for row in during}, {"ok"}, f"{name}, as reported by {node.name}")
+        self.report(f"due times of {job} on each of {len(names)} nodes, one cut off for a while", count)
+
+    def check_replicated(self, away, healed_ms):
+        """Asserts that the isolated node's history was replicated: the others report it when the node is offline
+        again."""
+        self.fleet.network.unplug(away.index)
+        for node in self.others(away):
+            rows = node.ask("runs", "each", "--limit", "10000", status=fleet.PARTIAL)["items"]
+            own = [row for row in rows if row["node"] == away.name and history.ms_of(row["due"]) <= healed_ms]
+            history.check_every_due_time_once(own, 1000)
+            self.assertFalse([row for row in own if not row["outcome"]])
+
+
+class Placement(three_nodes.ThreeNodeCase):
+    labels = {"bert": ["role=gateway"], "cleo": ["role=gateway"]}
+
+    def test_placement_by_label_by_name_and_without_match(self):
+        node = self.nodes[0]
+        gate, mine, boat = self.mark("gate"), self.mark("mine"), self.mark("boat")
+        for number in range(6):
+            node.add(f"gate-{number}", "--every", "1s", "--where", "role=gateway", "--shell", gate.line)
+        node.add("mine", "--every", "1s", "--node", "anna", "--shell", mine.line)
+        node.add("boat", "--every", "1s", "--where", "role=boat", "--shell", boat.line)
+        fleet.wait_until(lambda: len(gate.starts()) > 12 and len(mine.starts()) > 2, 30, "the jobs run")
+        self.assertLessEqual({name for _, _, name, _ in gate.starts()}, {"bert", "cleo"})
+        self.assertEqual({name for _, _, name, _ in mine.starts()}, {"anna"})
+        self.check_nowhere(boat)
+        self.check_waits_for_its_node(mine)
+
+    def check_nowhere(self, boat):
+        """Asserts that a job that matches no node does not run and that every node explains why."""
+        self.assertEqual(boat.starts(), [])
+        for node in self.nodes:
+            job = next(job for job in node.ask("jobs") if job["name"] == "boat")
+            self.assertIn("no eligible node", job["problem"])
+            self.assertTrue([line for line in node.status()["problems"] if "boat" in line], node.status()["problems"])
+            self.assertIn("no eligible node", node.ask("why", "boat")["reason"])
+
+    def check_waits_for_its_node(self, mine):
+        """Kills the only eligible node. The others must report that and not run the job, which resumes when the node
+        returns."""
+        only = self.fleet.node("anna")
+        only.kill()
+        killed_ms = three_nodes.now_ms()
+        for node in self.others(only):
+            fleet.wait_until(lambda: "no eligible node" in (next(
+                job for job in node.ask("jobs") if job["name"] == "mine")["problem"] or ""), 30, "the reason is reported")
+        only.start()
+        fleet.wait_until(lambda: mine.starts()[-1][0] > killed_ms, 30, "the job keeps running")
+        self.assertEqual({name for _, _, name, _ in mine.starts()}, {"anna"})
+        for node in self.nodes:
+            history.check_every_due_time_once(three_nodes.wait_settled(node, "mine"), 1000)
+
+
+if __name__ == "__main__":
+    fleet_case.main()

@@ -1,0 +1,338 @@
+# fleet.py - runs real agents on simulated hosts for black-box tests.
+#
+# A Fleet holds one test's nodes, operator keys and temporary files; close() removes them all.
+# A Node is one host: a directory, an address, and an agent that can be started, stopped and killed.
+#
+#   KATYDID_BINARY    the program under test (default: the dev preset's build)
+#   KATYDID_FULL      "1" selects the full-size runs behind the published figures (tools/measure)
+#   KATYDID_ROUNDS    overrides the number of rounds in every test that has rounds
+#   KATYDID_SEED      random seed (default: 1, or a random one with KATYDID_FULL)
+#   KATYDID_RESULTS   file to which measurements are appended, one JSON object per line
+#   KATYDID_PATIENCE  factor by which all timeouts are multiplied
+import concurrent.futures
+import json
+import os
+import random
+import re
+import shutil
+import signal
+import subprocess
+import tempfile
+import time
+
+import network
+import processes
+
+ROOT = os.path.abspath(os.path.join(os.path.dirname(__file__), "..", "..", ".."))
+BINARY = os.environ.get("KATYDID_BINARY", os.path.join(ROOT, "build", "dev", "katydid"))
+PATIENCE = float(os.environ.get("KATYDID_PATIENCE", "1"))
+PAUSE_MAX_S = 0.02 if os.environ.get("KATYDID_FULL") == "1" else 0.4  # full-size runs measure wait times
+USER = ["--user", "root"] if os.geteuid() == 0 else []
+
+DONE, FAILED, USAGE, NO_AGENT, NOT_FOUND, PARTIAL = range(6)
+WARDEN = "katydid-warden"  # cleanup process of an agent that has frozen or limited a run
+DRAIN = "katydid-drain"  # process that reads the output of a run's background processes
+
+
+def count(small, full):
+    """Returns the number of rounds: KATYDID_ROUNDS if set, `full` in a full-size run, otherwise `small`."""
+    if "KATYDID_ROUNDS" in os.environ:
+        return int(os.environ["KATYDID_ROUNDS"])
+    return full if os.environ.get("KATYDID_FULL") == "1" else small
+
+
+def seeded_random():
+    """Returns a random generator and prints its seed. The seed is fixed except in a full-size run."""
+    default = random.randrange(1 << 32) if os.environ.get("KATYDID_FULL") == "1" else 1
+    seed = int(os.environ.get("KATYDID_SEED", default))
+    print(f"KATYDID_SEED={seed}")
+    return random.Random(seed)
+
+
+def wait_until(condition, seconds, what):
+    """Polls `condition` and returns its first true value. Fails after `seconds`, scaled by PATIENCE."""
+    begun = time.monotonic()
+    deadline = begun + seconds * PATIENCE
+    while True:
+        value = condition()
+        if value:
+            return value
+        if time.monotonic() > deadline:
+            raise AssertionError(f"timed out after {seconds * PATIENCE:.0f} s waiting until: {what}; last value: {value!r}")
+        # Poll less often as the wait gets longer, because most conditions start a process.
+        time.sleep(min(max((time.monotonic() - begun) / 10, 0.02), PAUSE_MAX_S))
+
+
+def wait_each(items, condition, seconds, what):
+    """Waits until `condition` holds for all items: first for one item, then for the rest, two at a time. Polling a
+    hundred agents at once would load the machine, and polling them one by one would inflate the measured time."""
+    def wait(item):
+        return wait_until(lambda: condition(item), seconds, f"{what}: {item}")
+    wait(items[0])
+    with concurrent.futures.ThreadPoolExecutor(2) as pool:
+        list(pool.map(wait, items[1:]))
+
+
+def report(test, what, value, unit="", goal=""):
+    """Prints a measurement and records it for the summary table of tools/measure."""
+    shown = round(value, 2) if isinstance(value, float) else value
+    print(f"    {what}: {shown} {unit}" + (f" (goal {goal})" if goal else ""), flush=True)
+    if os.environ.get("KATYDID_RESULTS"):
+        line = {"test": test, "what": what, "value": value, "unit": unit, "goal": goal}
+        with open(os.environ["KATYDID_RESULTS"], "a", encoding="utf-8") as file:
+            file.write(json.dumps(line) + "\n")
+
+
+class Node:
+    def __init__(self, fleet, name, index):
+        self.fleet, self.name, self.index = fleet, name, index
+        self.address, self.prefix = fleet.network.add(index)
+        self.listen = self.address
+        self.directory = os.path.join(fleet.folder, name)
+        self.log = os.path.join(fleet.folder, f"{name}.log")
+        self.agent = None
+        self.environment = {}
+
+    def __str__(self):
+        return self.name
+
+    # ---- command line ----
+
+    def command(self, *arguments):
+        return [*self.prefix, BINARY, "--dir", self.directory, *arguments]
+
+    def run(self, *arguments, status=DONE, stdin="", timeout=120):
+        """Runs a katydid command and returns the completed process. `status` is the expected exit status, or None
+        for any."""
+        answer = subprocess.run(self.command(*arguments), input=stdin, capture_output=True, text=True,
+                                errors="replace", env=self.fleet.environment, timeout=timeout * PATIENCE, check=False)
+        if status is not None and answer.returncode != status:
+            raise AssertionError(f"on {self.name}: katydid {' '.join(arguments)[:500]}: exit {answer.returncode} "
+                                 f"instead of {status}\n{answer.stdout[-2000:]}{answer.stderr[-4000:]}")
+        return answer
+
+    def ask(self, *arguments, status=DONE, **options):
+        """Runs a katydid command with --json and returns the parsed output."""
+        answer = self.run("--json", *arguments, status=status, **options)
+        return json.loads(answer.stdout) if answer.stdout.strip() else None
+
+    def renames(self, *arguments):
+        """Runs a command under strace. Maps the target of each rename to whether it is durable: the file was synced
+        before the rename and its directory after it."""
+        traced = ["strace", "-y", "-e", "trace=/^(fsync|rename.*)$", BINARY, "--dir", self.directory, *arguments]
+        trace = subprocess.run([*self.prefix, *traced], capture_output=True, text=True, timeout=120 * PATIENCE, check=True,
+                               env=self.fleet.environment).stderr
+        return {call[2]: f"<{call[1]}>)" in trace[:call.start()] and f"<{os.path.dirname(call[2])}>)" in trace[call.end():]
+                for call in re.finditer(r'^rename.*?"(.*?)".*"(.*?)".* = 0$', trace, re.M)}
+
+    def init(self, *options):
+        return self.run("init", "--name", self.name, *options)
+
+    def add(self, name, *options):
+        """Runs `katydid add` for a job that runs as the current user."""
+        cut = options.index("--") if "--" in options else len(options)
+        return self.ask("add", name, *options[:cut], *USER, *options[cut:])
+
+    def operator(self, name, *scope):
+        """Requests and grants a new operator key on this node. Returns the path of the key file."""
+        path = self.fleet.path(f"{name}.key")
+        request = self.run("key", "request", name, "--out", path).stdout
+        self.run("key", "grant", "-", *scope, stdin=request)
+        return path
+
+    def status(self):
+        """Returns the output of `status --json`, even if it reports problems."""
+        answer = self.run("--json", "status", status=None)
+        if answer.returncode not in (DONE, FAILED):
+            raise AssertionError(f"on {self.name}: katydid status: exit {answer.returncode}\n{answer.stderr}")
+        return json.loads(answer.stdout)
+
+    def runs(self, job=None, *options, status=DONE):
+        """Returns the rows of `katydid runs`, newest first."""
+        return self.ask("runs", *([job] if job else []), "--limit", "10000", *options, status=status)["items"]
+
+    def ended(self, job, outcome=None):
+        """Returns the finished runs of `job` (None: all jobs), or an empty list if this node does not know the job
+        yet."""
+        answer = self.run("--json", "runs", *([job] if job else []), "--limit", "10000", status=None)
+        if answer.returncode == NOT_FOUND:
+            return []
+        if answer.returncode != DONE:
+            raise AssertionError(f"on {self.name}: katydid runs {job}: exit {answer.returncode}\n{answer.stderr}")
+        return [row for row in json.loads(answer.stdout)["items"] if row["outcome"] and outcome in (None, row["outcome"])]
+
+    # ---- agent ----
+
+    def start(self, *options, wait=True, port=network.PORT, gate=None):
+        """Starts the agent and by default waits until it responds. If `gate` is a pipe, the start is delayed until
+        its EOF."""
+        assert not self.agent or self.agent.poll() is not None, "the agent is already running"
+        command = self.command("agent", "--listen", f"{self.listen}:{port}", *options)
+        if gate is not None:
+            command = ["/bin/sh", "-c", 'read -r _; exec "$@" </dev/null', "sh", *command]
+        with open(self.log, "ab") as log:
+            self.agent = subprocess.Popen(
+                command, stdin=subprocess.DEVNULL if gate is None else gate, stdout=log, stderr=log, env={**self.fleet.environment, **self.environment},
+                preexec_fn=processes.die_with_the_test, start_new_session=True)
+        if wait:
+            self.wait_ready()
+
+    def wait_ready(self):
+        def is_ready():
+            if self.agent.poll() is not None:
+                raise AssertionError(f"the agent of {self.name} ended: {self.agent.returncode}\n{self.log_tail()}")
+            return self.run("--json", "status", status=None).returncode in (DONE, FAILED)
+        wait_until(is_ready, 60, f"the agent of {self.name} answers")
+
+    def is_running(self):
+        return self.agent is not None and self.agent.poll() is None
+
+    @property
+    def runner(self):
+        return self.agent.pid
+
+    def find_network_process(self):
+        """Returns the pid of the network process, or None while it is being restarted."""
+        own = os.path.realpath(BINARY)
+        for pid in processes.children_of(self.runner):
+            if processes.executable_of(pid) == own and processes.is_running(pid) and processes.name_of(pid) not in (WARDEN, DRAIN):
+                return pid
+        return None
+
+    def find_warden(self):
+        return next((pid for pid in processes.children_of(self.runner) if processes.name_of(pid) == WARDEN), None)
+
+    def network_process(self):
+        return wait_until(self.find_network_process, 30, f"{self.name} has a network process")
+
+    def stop(self):
+        """Sends SIGTERM, as a service manager would, and waits until all of the agent's processes have exited."""
+        family = [self.runner, *processes.descendants_of(self.runner)]
+        processes.send(self.runner, signal.SIGTERM)
+        self._wait_gone(family, 30)
+
+    def kill(self):
+        """Simulates a crash by sending SIGKILL to both the runner and the network process."""
+        family = [self.runner, *processes.descendants_of(self.runner)]
+        for pid in (self.runner, self.find_network_process()):
+            if pid:
+                processes.send(pid, signal.SIGKILL)
+        self._wait_gone(family, 30)
+
+    def kill_runner(self):
+        family = [self.runner, *processes.descendants_of(self.runner)]
+        processes.send(self.runner, signal.SIGKILL)
+        self._wait_gone(family, 30)
+
+    def kill_network_process(self):
+        processes.send(self.network_process(), signal.SIGKILL)
+
+    def _wait_gone(self, family, seconds):
+        wait_until(lambda: self.agent.poll() is not None, seconds, f"the agent of {self.name} ends")
+        wait_until(lambda: not [pid for pid in family if processes.is_running(pid)], seconds,
+                   f"all processes of {self.name} have exited")
+
+    def freeze(self):
+        """Simulates a suspended host by sending SIGSTOP to the agent and its jobs."""
+        for pid in (self.runner, *processes.descendants_of(self.runner)):
+            processes.send(pid, signal.SIGSTOP)
+
+    def thaw(self):
+        for pid in (*processes.descendants_of(self.runner), self.runner):
+            processes.send(pid, signal.SIGCONT)
+
+    # ---- agent log ----
+
+    def log_text(self):
+        if not os.path.exists(self.log):
+            return ""
+        with open(self.log, encoding="utf-8", errors="replace") as file:
+            return file.read()
+
+    def log_tail(self, lines=60):
+        return "\n".join(self.log_text().splitlines()[-lines:])
+
+
+class Fleet:
+    def __init__(self, name, network_kind=network.Loopback):
+        processes.become_reaper()
+        remove_stale_folders()
+        self.name = name
+        self.folder = tempfile.mkdtemp(prefix=f"katydid-real-{os.getpid()}-")
+        os.chmod(self.folder, 0o711)
+        self.network = network_kind()
+        self.keys = os.path.join(self.folder, "keys")
+        self.nodes = {}
+        self.environment = {
+            "PATH": os.environ.get("PATH", "/usr/bin:/bin"),
+            "HOME": self.folder,
+            "KATYDID_KEYS": self.keys,
+            # The unit tests check for leaks. A small quarantine keeps memory measurements meaningful.
+            "ASAN_OPTIONS": "detect_leaks=0:quarantine_size_mb=1:thread_local_quarantine_size_kb=64",
+            "UBSAN_OPTIONS": "print_stacktrace=1",
+        }
+
+    def node(self, name):
+        """Returns the node with this name, creating it if necessary."""
+        if name not in self.nodes:
+            self.nodes[name] = Node(self, name, len(self.nodes) + 1)
+        return self.nodes[name]
+
+    def first_node(self, name="one"):
+        """Creates a single-node fleet, starts its agent and returns the node."""
+        node = self.node(name)
+        node.init()
+        node.start()
+        return node
+
+    def join(self, name, through, *options, start=True):
+        """Adds a node using an invite token from the node `through`, and returns the new node."""
+        node = self.node(name)
+        token = through.run("invite", *options).stdout
+        node.run("join", "-", "--name", name, stdin=token)
+        if start:
+            node.start()
+        return node
+
+    def path(self, name):
+        return os.path.join(self.folder, name)
+
+    def faults(self):
+        """Returns the sanitizer reports and assertion failures found in the agents' logs."""
+        marks = ("AddressSanitizer", "runtime error:", "Assertion `", "Assertion failed: ", "SUMMARY: ")
+        return [f"{node.name}: {line}" for node in self.nodes.values()
+                for line in node.log_text().splitlines() if any(mark in line for mark in marks)]
+
+    def close(self, failed=False):
+        """Kills all processes and removes all files of the fleet. Returns the faults found in the logs."""
+        processes.end_descendants()
+        for node in self.nodes.values():
+            if node.agent:
+                node.agent.poll()
+        faults = self.faults()
+        if failed or faults:
+            for node in self.nodes.values():
+                print(f"---- log of {node.name}\n{node.log_tail()}\n----", flush=True)
+        self.network.close()
+        if os.environ.get("KATYDID_KEEP") == "1":
+            print(f"kept: {self.folder}")
+        else:
+            shutil.rmtree(self.folder, ignore_errors=True)
+        return faults
+
+
+def remove_stale_folders():
+    """Removes directories left by killed tests. Recent ones are kept: their test may be in a container that shares
+    /tmp."""
+    for name in os.listdir(tempfile.gettempdir()):
+        owner = name.split("-")[2:3] if name.startswith("katydid-real-") else []
+        path = os.path.join(tempfile.gettempdir(), name)
+        if owner and owner[0].isdigit() and not os.path.exists(f"/proc/{owner[0]}") and is_old(path):
+            shutil.rmtree(path, ignore_errors=True)
+
+
+def is_old(path):
+    try:
+        return time.time() - os.stat(path).st_mtime > 3600
+    except FileNotFoundError:
+        return False

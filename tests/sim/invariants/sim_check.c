@@ -1,0 +1,571 @@
+#include "tests/sim/invariants/sim_check.h"
+
+#include "crdt/table.h"
+#include "crdt/table_job.h"
+#include "gossip/gossip.h"
+#include "gossip/members.h"
+#include "node/core/job/jobs.h"
+#include "node/ledger/occurrence.h"
+#include "node/core/membership/fleet.h"
+#include "node/core/scheduler/misfire.h"
+#include "node/core/clock/clock_trust.h"
+#include "node/core/state/self.h"
+#include "node/core/core_state.h"
+#include "proto/local/runner_frame.h"
+#include "proto/base/ids.h"
+#include "proto/record/ledger.h"
+#include "proto/base/name.h"
+#include "proto/reason/reason.h"
+#include "tests/sim/world/sim_fleet.h"
+#include "tests/sim/invariants/sim_group.h"
+#include "tests/sim/world/sim_job.h"
+#include "tests/sim/world/sim_net.h"
+#include "tests/sim/world/sim_node.h"
+#include "tests/sim/invariants/sim_queue.h"
+#include "tests/sim/world/sim_clone.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+enum {
+    DISTURBED_MS = 60 * 1000, // duplicates are tolerated for this long after a fault
+    START_MS = 1000,          // maximum delivery time of a START frame
+    STEP_GRACE_MS = 3000,     // runs claimed before a clock step may start this long after it
+};
+
+void sim_check_deinit(struct sim_check *check)
+{
+    free(check->forgeries);
+    free(check->starts);
+    free(check->holds);
+    sim_heard_deinit(&check->heard);
+}
+
+void sim_check_booted(struct sim *sim, struct sim_node *node)
+{
+    sim_trace_u64(sim, (uint64_t)node->index << 32 | node->generation);
+    sim_heard_up(sim, node);
+}
+
+void sim_check_exited(struct sim *sim, struct sim_node *node)
+{
+    sim_heard_down(sim, node);
+}
+
+void sim_check_disturbed(struct sim *sim)
+{
+    sim->check->disturbed_ms = sim->now_ms;
+}
+
+void sim_check_restored(struct sim *sim, const struct sim_node *node)
+{
+    for (size_t at = node->index; at < sim->check->hold_count; at += sim->node_count)
+        sim->check->holds[at] = (struct sim_ownership){0};
+    for (size_t i = 0; i < sim->check->start_count; i++) // the node has no record of these runs any more
+        sim->check->starts[i].is_lost |=
+            sim->check->starts[i].node == node->index && sim->check->starts[i].is_forgotten;
+    sim_check_disturbed(sim);
+}
+
+void sim_check_cloned(struct sim *sim, const struct sim_node *copy, const struct sim_node *of)
+{
+    struct sim_ownership *holds = sim->check->holds;
+    for (size_t first = 0; first < sim->check->hold_count; first += sim->node_count) {
+        const struct sim_ownership *hold = &holds[first + of->index];
+        holds[first + copy->index] =
+            (struct sim_ownership){.incarnation = hold->incarnation, .promised = hold->promised};
+    }
+}
+
+// --- ownership (rules 6 and 7) ---
+
+static struct sim_ownership *hold_of(struct sim *sim, const char *job, size_t node)
+{
+    struct sim_check *check = sim->check;
+    size_t wanted = sim->jobs->name_count * sim->node_count, name = 0;
+    if (check->hold_count < wanted) {
+        check->holds = base_resize(check->holds, wanted, sizeof *check->holds);
+        for (; check->hold_count < wanted; check->hold_count++)
+            check->holds[check->hold_count] = (struct sim_ownership){0};
+    }
+    while (name < sim->jobs->name_count && strcmp(sim->jobs->names[name].full, job) != 0)
+        name++;
+    return name < sim->jobs->name_count ? &check->holds[name * sim->node_count + node] : NULL;
+}
+
+bool sim_check_has_owned_since(struct sim *sim, const char *job, size_t node, uint64_t since_ms)
+{
+    const struct sim_ownership *hold = hold_of(sim, job, node);
+    return hold && (hold->is_owner || hold->lost_ms > since_ms);
+}
+
+// Compares two epochs. Does not use the core's comparison, so that a bug there is detected.
+static int compare_epochs(const struct ledger_epoch *a, const struct ledger_epoch *b)
+{
+    if (a->number != b->number)
+        return a->number < b->number ? -1 : 1;
+    return memcmp(a->node.b, b->node.b, sizeof a->node.b);
+}
+
+static size_t index_of(const struct sim *sim, const struct node_id *id)
+{
+    const struct sim_node *node = sim_twin_find(sim, id);
+    return node ? node->index : SIZE_MAX;
+}
+
+static void track_takeover(struct sim *sim, const struct job *job, struct sim_ownership *hold)
+{
+    if (compare_epochs(&hold->epoch, &job->tenure.epoch) != 0) {
+        hold->asked = hold->answered = 0;
+        hold->asked_ms = sim->now_ms;
+    }
+    for (size_t i = 0; i < job->takeover.peer_count; i++) {
+        size_t node = index_of(sim, &job->takeover.peers[i].id);
+        if (node >= 64)
+            continue;
+        hold->asked |= UINT64_C(1) << node;
+        hold->answered |= (uint64_t)job->takeover.peers[i].answered << node;
+    }
+}
+
+// Returns whether the core considers the node dead, or changed that node's state during this step.
+static bool was_dead(const struct core *core, const struct node_id *id)
+{
+    const struct members_node *member = gossip_find(core->fleet.gossip, id);
+    return fleet_is_gone(&core->fleet, id) || (member && member->state_ms == core->self.now_ms);
+}
+
+// Records a completed takeover as a promise by every node that answered, or that was asked and is not dead.
+// Exempt are nodes that cannot keep a promise: those whose disk is broken, or was repaired or restored during
+// the takeover, passive clones, and nodes with an active clone (either machine may have answered).
+static void record_takeover(struct sim *sim, struct sim_node *node, const struct job *job,
+                            struct sim_ownership *hold)
+{
+    uint64_t asked = hold->asked, answered = hold->answered;
+    bool was_asked = compare_epochs(&hold->epoch, &job->tenure.epoch) == 0;
+    hold->process = node->process;
+    hold->taken_ms = sim->now_ms;
+    for (size_t i = 0; was_asked && i < MIN_OF(sim->node_count, (size_t)64); i++) {
+        bool is_gone = was_dead(node->core, &sim->fleet->identities[i].id);
+        if (!(answered >> i & 1) && (!(asked >> i & 1) || is_gone))
+            continue;
+        struct sim_ownership *promise = hold_of(sim, job->name, i);
+        const struct sim_disk *disk = &sim->nodes[i]->disk;
+        uint64_t changed_ms = MAX_OF(disk->changed_ms, sim->nodes[i]->cloned_ms);
+        if (i != node->index && (disk->is_broken || sim_twin_is_passive(sim->nodes[i]) ||
+                                 (changed_ms && changed_ms >= hold->asked_ms)))
+            continue;
+        if (promise->incarnation != job->life)
+            *promise = (struct sim_ownership){.incarnation = job->life};
+        if (compare_epochs(&job->tenure.epoch, &promise->promised) > 0)
+            promise->promised = job->tenure.epoch;
+    }
+}
+
+static void track_job(struct sim *sim, struct sim_node *node, const struct job *job)
+{
+    struct sim_ownership *hold = hold_of(sim, job->name, node->index);
+    if (!hold || !job->row || job->spec.is_per_node)
+        return;
+    if (job->life > hold->incarnation)
+        *hold = (struct sim_ownership){.incarnation = job->life};
+    if (job->life != hold->incarnation)
+        return;
+    bool is_owner = job->tenure.role == TENURE_OWNER;
+    if (is_owner && (!hold->is_owner || hold->process != node->process ||
+                     compare_epochs(&hold->epoch, &job->tenure.epoch) != 0))
+        record_takeover(sim, node, job, hold);
+    else if (job->tenure.role == TENURE_TAKING)
+        track_takeover(sim, job, hold);
+    if (hold->is_owner && !is_owner)
+        hold->lost_ms = sim->now_ms;
+    hold->is_owner = is_owner;
+    hold->epoch = job->tenure.epoch;
+    if (hold->promised.number &&
+        !sim_rule(sim, SIM_RULE_PROMISED, compare_epochs(&job->tenure.promised, &hold->promised) >= 0))
+        sim_fail(sim, "%s promised epoch %llu of %s, but remembers only epoch %llu", node->identity->name,
+                 (unsigned long long)hold->promised.number, job->name,
+                 (unsigned long long)job->tenure.promised.number);
+}
+
+enum { TRACKED_MAX = 32 }; // ownership is not tracked in scenarios with more jobs
+
+// Work limits per step, as counts so that they do not depend on the host. On a fast host a ranking score
+// takes about 0.5 microseconds and a signature 60.
+enum { STEP_SCORES_MAX = 50000, STEP_SIGNATURES_MAX = 1000 };
+
+static void track_clones(struct sim *sim, struct sim_node *node)
+{
+    sim_twin_stepped(node);
+    if (sim_twin_is_unsettled(node))
+        sim->check->cloned_ms = node->cloned_ms = node->clone->cloned_ms = sim->now_ms;
+}
+
+void sim_check_stepped(struct sim *sim, struct sim_node *node)
+{
+    if (!node->core)
+        return;
+    track_clones(sim, node);
+    sim_queue_stepped(node);
+    sim_group_stepped(node);
+    const struct effort *effort = &node->core->self.effort;
+    sim->signature_count += effort->signatures;
+    if (!sim_rule(sim, SIM_RULE_EFFORT,
+                  effort->scores <= STEP_SCORES_MAX && effort->signatures <= STEP_SIGNATURES_MAX))
+        sim_fail(sim, "%s ranks %llu nodes and verifies %llu signatures in one step", node->identity->name,
+                 (unsigned long long)effort->scores, (unsigned long long)effort->signatures);
+    if (node->core->jobs.count > sim->jobs->name_count)
+        sim_fail(sim, "%s has jobs that were never defined", node->identity->name);
+    for (size_t i = 0;
+         node->core->self.is_ready && node->core->jobs.count <= TRACKED_MAX && i < node->core->jobs.count;
+         i++)
+        track_job(sim, node, node->core->jobs.items[i]);
+}
+
+// Returns the attempt if another node dispatched it to this one, or NULL.
+static const struct known_attempt *find_dispatched(const struct sim_node *node, const struct job *job,
+                                                   const struct run_id *id)
+{
+    const struct run *run = runs_find(&node->core->runs, id);
+    const struct known_due *due = run ? known_find(&job->attempts, &run->key) : NULL;
+    const struct known_attempt *attempt = due ? known_find_attempt(due, id) : NULL;
+    return attempt && attempt->epoch.number && !node_id_equal(&attempt->epoch.node, &node->identity->id)
+               ? attempt
+               : NULL;
+}
+
+static void check_owner(struct sim *sim, struct sim_node *node, const char *name, const struct run_id *run)
+{
+    const struct job *job = jobs_find(&node->core->jobs, name);
+    struct sim_ownership *hold = hold_of(sim, name, node->index);
+    if (!job || !job->row || job->spec.is_per_node || !hold || node->core->jobs.count > TRACKED_MAX)
+        return;
+    const struct known_attempt *remote = find_dispatched(node, job, run);
+    // The takeover reply already listed this run as running
+    bool is_again = run_id_equal(run, &hold->asked_run);
+    hold->asked_run = *run;
+    if (remote &&
+        !sim_rule(sim, SIM_RULE_DISPATCH, is_again || compare_epochs(&remote->epoch, &hold->promised) >= 0))
+        sim_fail(sim, "%s requests %s, dispatched in epoch %llu, after promising epoch %llu",
+                 node->identity->name, name, (unsigned long long)remote->epoch.number,
+                 (unsigned long long)hold->promised.number);
+    if (remote || (is_again && job->tenure.is_executor))
+        return;
+    // A node may lose ownership in the same step that starts a run. The new owner is informed of that run.
+    bool is_owner = hold->is_owner || hold->lost_ms == sim->now_ms;
+    if (!sim_rule(sim, SIM_RULE_TAKEOVER,
+                  is_owner && hold->process == node->process && hold->taken_ms >= node->gap_end_ms))
+        sim_fail(sim, "%s requests %s without a takeover since its last restart or suspension",
+                 node->identity->name, name);
+    if (!sim_rule(sim, SIM_RULE_GIVEN_UP, compare_epochs(&job->tenure.epoch, &hold->promised) >= 0))
+        sim_fail(sim, "%s requests %s in epoch %llu after promising epoch %llu", node->identity->name, name,
+                 (unsigned long long)job->tenure.epoch.number, (unsigned long long)hold->promised.number);
+}
+
+// --- start requests, denials and starts ---
+
+// Returns whether the node's clock is outside the range that the oracle covers, or was stepped just now.
+static bool is_clock_off(const struct sim_node *node)
+{
+    return llabs(node->wall_offset_ms) > CLOCK_FAR_MS ||
+           node->sim->now_ms < node->clock_set_ms + STEP_GRACE_MS;
+}
+
+static const char *text_of(int64_t wall_ms, char out[32])
+{
+    sim_time_text(wall_ms, out);
+    return out;
+}
+
+// Returns why the core must not start this definition, given what it knows, or NULL if it may.
+static const char *refusal_reason(const struct core *core, const char *job, const struct hash *definition)
+{
+    const struct table_job *row = jobs_row(&core->jobs, job);
+    if (!row || !row->active || row->life % 2 == 0)
+        return "deleted";
+    if (!hash_equal(&row->active->id.hash, definition))
+        return "changed";
+    return table_job_is_paused(row, core->self.wall_ms) ? "paused" : NULL;
+}
+
+static bool is_backfill(const struct frame_start *start)
+{
+    return start->due_ms && !hash_is_zero(&start->cause_record);
+}
+
+void sim_check_requested(struct sim *sim, struct sim_node *node, const struct frame *frame)
+{
+    const struct frame_start *start = &frame->start;
+    const struct sim_version *version = sim_jobs_version_of(sim, &start->definition);
+    char due[32];
+    sim->check->asked_count++;
+    node->asked_ms = sim_node_wall_ms(node);
+    sim_trace_u64(sim, (uint64_t)start->due_ms);
+    if (!sim_rule(sim, SIM_RULE_SIGNED, version != NULL)) {
+        sim_fail(sim, "%s requests a job that was never signed", node->identity->name);
+        return;
+    }
+    if (!sim_rule(sim, SIM_RULE_EARLY, start->due_ms <= sim_node_wall_ms(node) + start->clock_offset_ms))
+        sim_fail(sim, "%s requests %s before its due time %s", node->identity->name, version->job,
+                 text_of(start->due_ms, due));
+    if (start->trigger != FRAME_TRIGGER_MANUAL && !is_clock_off(node) &&
+        (start->due_ms || hash_is_zero(&start->cause_record)) &&
+        !sim_rule(sim, SIM_RULE_DUE,
+                  is_backfill(start) ? sim_jobs_was_due(sim, &start->definition, start->due_ms)
+                                     : sim_jobs_is_due(sim, &start->definition, start->due_ms)))
+        sim_fail(sim, "%s requests %s at %s, which is not a due time", node->identity->name, version->job,
+                 text_of(start->due_ms, due));
+    if (start->trigger != FRAME_TRIGGER_MANUAL && !is_backfill(start) &&
+        !sim_rule(sim, SIM_RULE_DUE, !sim_jobs_is_blacked_out(version, start->due_ms)))
+        sim_fail(sim, "%s requests %s at %s, during a blackout", node->identity->name, version->job,
+                 text_of(start->due_ms, due));
+    if (!sim_rule(sim, SIM_RULE_PASSIVE, !sim_twin_is_passive(node)))
+        sim_fail(sim, "machine %zu requests %s although it is a passive clone of %s", node->index + 1,
+                 version->job, node->identity->name);
+    check_owner(sim, node, version->job, &frame->run);
+    const char *reason = refusal_reason(node->core, version->job, &start->definition);
+    if (!sim_rule(sim, SIM_RULE_ALLOWED, !reason))
+        sim_fail(sim, "%s requests %s, due %s, attempt %u, which it knows to be %s", node->identity->name,
+                 version->job, text_of(start->due_ms, due), start->attempt, reason);
+}
+
+static bool is_active(const struct table_job *row, const struct hash *definition)
+{
+    return row && row->active && hash_equal(&row->active->id.hash, definition);
+}
+
+// Returns whether the core or the runner has a different definition than the denied START. This happens when
+// an edit races with the START, or when only one of the two loses the edit in a power cut.
+static bool is_edited(const struct sim_node *node, const struct frame *denied,
+                      const struct sim_version *version)
+{
+    const struct hash *definition = &denied->start.definition;
+    const char *name = version ? strchr(version->job, '/') + 1 : "";
+    return version && node->core &&
+           (!is_active(jobs_row(&node->core->jobs, version->job), definition) ||
+            !is_active(table_find_job(&node->runner.table, "main", name), definition));
+}
+
+// Returns whether the start was requested within its window, but reached the runner after the window closed.
+static bool has_just_closed(const struct sim_node *node, const struct frame *denied)
+{
+    const struct run *run = node->core ? runs_find(&node->core->runs, &denied->run) : NULL;
+    const struct job *job = run ? jobs_find(&node->core->jobs, run->job) : NULL;
+    int64_t latest_ms = job ? misfire_latest_ms(&node->core->schedule, job, &run->key) : INT64_MAX;
+    return denied->rule == 4 && node->asked_ms <= latest_ms && latest_ms < sim_node_wall_ms(node);
+}
+
+void sim_check_denied(struct sim *sim, struct sim_node *node, const struct frame *denied)
+{
+    const struct sim_version *version = sim_jobs_version_of(sim, &denied->start.definition);
+    char due[32];
+    sim_log(sim, "the runner of %s denies %s, due %s, by rule %u: %s", node->identity->name,
+            version ? version->job : "a job", text_of(denied->start.due_ms, due), denied->rule,
+            reason_text(denied->reason).text);
+    // After a clock jump, the runner may remember a start that the node's database does not have (rule 5). A
+    // node that adopts wrong fleet time may also request a retry too late.
+    bool is_clock_jump =
+        sim->check->is_time_unknown && (denied->rule == 5 || denied->start.clock_offset_ms ||
+                                        denied->start.due_ms > sim_wall_ms(sim) + CLOCK_AHEAD_MS);
+    bool is_violation = denied->rule != 0 && node->clock_set_ms < sim->now_ms && !node->has_lost_data &&
+                        !is_clock_jump && !is_clock_off(node) && !is_edited(node, denied, version) &&
+                        !has_just_closed(node, denied);
+    sim->check->denied_count += is_violation;
+    if (!sim_rule(sim, SIM_RULE_DENIED, !is_violation || sim->check->allows_denials))
+        sim_fail(sim, "the runner of %s denies %s, due %s, attempt %u, by rule %u: %s", node->identity->name,
+                 version ? version->job : "a job", text_of(denied->start.due_ms, due), denied->start.attempt,
+                 denied->rule, reason_text(denied->reason).text);
+}
+
+// Returns whether `node` cannot know the run's result, because it was never stored or had no time to arrive.
+static bool is_end_unknown(const struct sim *sim, const struct sim_start *start, size_t node)
+{
+    const struct sim_node *from = sim->nodes[start->node];
+    return start->is_end_lost ||
+           (!start->is_acknowledged && (!from->core || from->up_ms > start->ended_ms)) ||
+           (node != start->node && !sim_heard_end(sim, start, node));
+}
+
+bool sim_check_was_early(const struct sim *sim, const struct sim_start *start)
+{
+    return start->due_ms > sim->start_wall_ms + (int64_t)start->started_ms + CLOCK_AHEAD_MS;
+}
+
+// Returns whether starting the same due time again as `later` was correct after `earlier`.
+static bool is_justified(const struct sim *sim, const struct sim_start *earlier,
+                         const struct sim_start *later)
+{
+    if (earlier->is_lost)
+        return true;
+    if (earlier->status == LEDGER_OPEN) // the runner is alive, but its network process may have seemed dead
+        return sim_heard_was_down(sim, earlier->node, earlier->started_ms);
+    if (is_end_unknown(sim, earlier, later->node))
+        return true;
+    return (earlier->status != LEDGER_OK || earlier->is_judged) && later->attempt > earlier->attempt;
+}
+
+// Returns whether every running node has had its disk replaced since the start, and so has no record of it.
+static bool is_lost_everywhere(const struct sim *sim, const struct sim_start *start)
+{
+    for (size_t i = 0; i < sim->node_count; i++) {
+        const struct sim_disk *disk = &sim->nodes[i]->disk;
+        if (sim->nodes[i]->core && (disk->changed_ms <= start->started_ms || disk->is_broken))
+            return false;
+    }
+    return true;
+}
+
+static void check_duplicate(struct sim *sim, const struct sim_start *earlier, const struct sim_start *later)
+{
+    char due[32];
+    if (sim_check_was_early(sim, earlier)) // an early run is undone, so its due time may run again
+        return;
+    bool is_live = earlier->status == LEDGER_OPEN && !earlier->is_lost;
+    bool is_same = earlier->node == later->node && node_id_equal(&earlier->id, &later->id);
+    if (is_same && !sim_rule(sim, SIM_RULE_RUNNING, !is_live))
+        sim_fail(sim, "n%zu starts %s, due %s, while that run is still alive there", later->node + 1,
+                 later->job, text_of(later->due_ms, due));
+    // After a clock correction, the runner discards starts made by the other clock as too early (replay_guard.h).
+    bool is_misjudged =
+        (earlier->uses_fleet_time || later->uses_fleet_time) && sim->nodes[later->node]->has_lost_data;
+    if (is_same && !sim_rule(sim, SIM_RULE_ATTEMPT,
+                             earlier->attempt != later->attempt || earlier->is_lost || is_misjudged))
+        sim_fail(sim, "n%zu starts attempt %u of %s, due %s, twice", later->node + 1, later->attempt,
+                 later->job, text_of(later->due_ms, due));
+    // A node that lost its disk may know no peers when it starts, and works alone until one contacts it.
+    const struct sim_node *by = sim->nodes[later->node];
+    bool is_new_here = by->has_lost_data && sim->now_ms - by->up_ms < START_MS;
+    // Duplicates are expected while two machines act as one node, but not afterwards.
+    bool is_disturbed = sim->net->loss || is_new_here || is_lost_everywhere(sim, earlier) ||
+                        sim->check->disturbed_ms + DISTURBED_MS >= earlier->started_ms ||
+                        (sim->check->cloned_ms && sim->check->cloned_ms + START_MS >= earlier->started_ms);
+    if (!sim_rule(sim, SIM_RULE_DUPLICATE,
+                  is_justified(sim, earlier, later) || is_disturbed || !sim->check->is_strict))
+        sim_fail(
+            sim,
+            "n%zu starts %s, due %s, attempt %u, which n%zu started as attempt %u, with all nodes connected",
+            later->node + 1, later->job, text_of(later->due_ms, due), later->attempt, earlier->node + 1,
+            earlier->attempt);
+    if (is_justified(sim, earlier, later))
+        return;
+    sim->check->duplicate_count++;
+    sim_log(sim, "duplicate: %s, due %s, on n%zu and n%zu", later->job, text_of(later->due_ms, due),
+            earlier->node + 1, later->node + 1);
+}
+
+void sim_check_started(struct sim *sim, struct sim_node *node, const struct sim_run *run,
+                       const struct ledger_occurrence *occurrence)
+{
+    struct sim_check *check = sim->check;
+    char due[32];
+    GROW(check->starts, check->start_count + 1, check->start_capacity);
+    struct sim_start *start = &check->starts[check->start_count];
+    *start = (struct sim_start){.occurrence = run->occurrence,
+                                .run = run->id,
+                                .due_ms = occurrence->due_ms,
+                                .is_judged = run->is_judged,
+                                .attempt = run->start.attempt,
+                                .target = occurrence->target,
+                                .cause = occurrence->cause,
+                                .node = node->index,
+                                .id = node->identity->id,
+                                .generation = run->start.generation,
+                                .uses_fleet_time = run->start.clock_offset_ms != 0,
+                                .started_wall_ms = run->started_wall_ms,
+                                .started_ms = run->started_ms};
+    snprintf(start->job, sizeof start->job, "%s", occurrence->job);
+    sim_trace(sim, run->id.b, sizeof run->id.b);
+    sim_log(sim, "%s: starts %s, due %s, attempt %u, of %02x%02x%02x%02x", node->identity->name, start->job,
+            text_of(start->due_ms, due), start->attempt, start->occurrence.b[0], start->occurrence.b[1],
+            start->occurrence.b[2], start->occurrence.b[3]);
+    for (size_t i = 0; i < check->start_count; i++)
+        if (hash_equal(&check->starts[i].occurrence, &start->occurrence))
+            check_duplicate(sim, &check->starts[i], start);
+    check->start_count++;
+}
+
+const struct sim_start *sim_check_find_start(const struct sim *sim, const struct run_id *run)
+{
+    for (size_t i = sim->check->start_count; i-- > 0;)
+        if (run_id_equal(&sim->check->starts[i].run, run))
+            return &sim->check->starts[i];
+    return NULL;
+}
+
+// Returns the start of `run` if it ran on this machine. A clone's journal also lists the original's runs.
+static struct sim_start *find(struct sim *sim, const struct sim_node *node, const struct run_id *run)
+{
+    for (size_t i = sim->check->start_count; i-- > 0;)
+        if (run_id_equal(&sim->check->starts[i].run, run))
+            return sim->check->starts[i].node == node->index ? &sim->check->starts[i] : NULL;
+    return NULL;
+}
+
+const struct sim_start *sim_check_last_start(const struct sim *sim, const char *name)
+{
+    char full[NAME_JOB_ROOM];
+    snprintf(full, sizeof full, "main/%.60s", name);
+    for (size_t i = sim->check->start_count; i-- > 0;)
+        if (strcmp(sim->check->starts[i].job, full) == 0)
+            return &sim->check->starts[i];
+    return NULL;
+}
+
+void sim_check_ended(struct sim *sim, struct sim_node *node, const struct sim_run *run)
+{
+    struct sim_start *start = find(sim, node, &run->id);
+    // A runner may report the same end twice after losing its journal
+    if (!start || start->status != LEDGER_OPEN)
+        return;
+    sim_log(sim, "%s: %s, due %lld, ended %s", node->identity->name, start->job, (long long)start->due_ms,
+            ledger_status_text(run->ended.status));
+    start->status = run->ended.status;
+    start->ended_ms = sim->now_ms;
+    start->ended_wall_ms = run->ended.ended_ms;
+    sim_trace(sim, run->id.b, sizeof run->id.b);
+}
+
+void sim_check_acknowledged(struct sim *sim, struct sim_node *node, const struct sim_run *run)
+{
+    struct sim_start *start = find(sim, node, &run->id);
+    if (!start)
+        return;
+    start->is_acknowledged = true;
+    start->acknowledged_ms = sim->now_ms;
+}
+
+void sim_check_forgotten(struct sim *sim, const struct sim_node *node, const struct sim_run *run)
+{
+    struct sim_start *start = find(sim, node, &run->id);
+    if (start)
+        start->is_forgotten = true;
+    if (start && !start->is_acknowledged)
+        start->is_lost = true;
+}
+
+void sim_check_undone(struct sim *sim, const struct sim_node *node, const struct sim_run *run)
+{
+    struct sim_start *start = find(sim, node, &run->id);
+    if (start)
+        start->is_forgotten = true;
+}
+
+void sim_check_end_forgotten(struct sim *sim, const struct sim_node *node, const struct sim_run *run)
+{
+    struct sim_start *start = find(sim, node, &run->id);
+    if (start && !start->is_acknowledged)
+        start->is_end_lost = true;
+}
+
+void sim_check_jobs_died(struct sim *sim, struct sim_node *node)
+{
+    for (size_t i = 0; i < sim->check->start_count; i++) {
+        struct sim_start *start = &sim->check->starts[i];
+        if (start->node == node->index && start->status == LEDGER_OPEN) {
+            start->is_lost = true;
+            start->status = LEDGER_LOST;
+            start->ended_ms = sim->now_ms;
+        }
+    }
+}

@@ -1,0 +1,93 @@
+#include "tests/sim/invariants/sim_replicas.h"
+
+#include "node/core/job/owner.h"
+#include "node/core/replication/replication.h"
+#include "node/core/core_state.h"
+#include "proto/base/ids.h"
+#include "tests/sim/world/sim_fleet.h"
+#include "tests/sim/world/sim_clone.h"
+
+#include <sqlite3.h>
+#include <string.h>
+
+static const char items_of[] = "SELECT kind, version, trigger, target, first, last, status, life, cause,"
+                               " (SELECT substr(envelope, 3, 16) FROM ledger WHERE row = item.ledger)"
+                               " FROM item WHERE job = ?1 AND at < ?2 AND last >= ?3";
+#define SAME_ITEM                                                                                            \
+    "SELECT 1 FROM item WHERE job = ?1 AND kind = ?2 AND version = ?3 AND trigger = ?4 AND target = ?5"      \
+    " AND status = ?8 AND life = ?9"
+// A replica may store the due time as part of a range. Triggered runs have no due time and match by cause.
+static const char same_due[] = SAME_ITEM " AND first <= ?6 AND last >= ?7 AND cause IS NULL LIMIT 1";
+static const char same_cause[] = SAME_ITEM " AND cause = ?10 LIMIT 1";
+
+static sqlite3_stmt *prepare(const struct sim_node *node, const char *text, const char *job)
+{
+    sqlite3_stmt *statement;
+    int outcome = sqlite3_prepare_v2(node->disk.database.connection, text, -1, &statement, NULL);
+    assert(outcome == SQLITE_OK);
+    sqlite3_bind_text(statement, 1, job, -1, SQLITE_STATIC);
+    return statement;
+}
+
+// Returns whether a malicious node signed the item. Nodes may disagree on rejecting it, as their clocks
+// differ.
+static bool is_forged(const struct sim *sim, sqlite3_stmt *item)
+{
+    const void *signer = sqlite3_column_blob(item, 9);
+    for (size_t i = 0; i < sim->node_count; i++)
+        if (sim->nodes[i]->is_malicious && memcmp(signer, &sim->nodes[i]->identity->id, NODE_ID_SIZE) == 0)
+            return true;
+    return false;
+}
+
+static bool has_item(sqlite3_stmt *same, sqlite3_stmt *item)
+{
+    // Columns that the statement does not use stay unbound
+    for (int i = 0; i < sqlite3_column_count(item); i++)
+        sqlite3_bind_value(same, 2 + i, sqlite3_column_value(item, i));
+    bool found = sqlite3_step(same) == SQLITE_ROW;
+    sqlite3_reset(same);
+    return found;
+}
+
+static void fail_missing(struct sim *sim, const struct sim_node *node, const char *job, sqlite3_stmt *item,
+                         const char *keeper)
+{
+    char due[32];
+    sim_time_text(sqlite3_column_int64(item, 4), due);
+    sim_fail(sim, "a record of kind %02x for %s, due %s, is on %s but missing on replica %s",
+             (unsigned)sqlite3_column_int(item, 0), job, due, node->identity->name, keeper);
+}
+
+static void check_keeper(struct sim *sim, const struct sim_node *node, const char *job,
+                         const struct sim_node *keeper)
+{
+    sqlite3_stmt *item = prepare(node, items_of, job);
+    sqlite3_stmt *due = prepare(keeper, same_due, job), *cause = prepare(keeper, same_cause, job);
+    sqlite3_bind_int64(item, 2, sim_wall_ms(sim) - SIM_COPIES_WITHIN_MS);
+    // A clock that was years behind produces due times older than the retained history. Skip them.
+    sqlite3_bind_int64(item, 3, jobs_retention(&node->core->jobs, job).since_ms);
+    while (sqlite3_step(item) == SQLITE_ROW && !sim->failure[0]) {
+        bool is_due = sqlite3_column_type(item, 8) == SQLITE_NULL;
+        if (!is_forged(sim, item) &&
+            !sim_rule(sim, SIM_RULE_REPLICATED, has_item(is_due ? due : cause, item)))
+            fail_missing(sim, node, job, item, keeper->identity->name);
+    }
+    sqlite3_finalize(item);
+    sqlite3_finalize(due);
+    sqlite3_finalize(cause);
+}
+
+void sim_copies_check(struct sim *sim, const struct sim_node *node, const char *job)
+{
+    struct owner_rank keepers = {0};
+    if (!replication_find_keepers(&node->core->ledger, job, &keepers))
+        return;
+    for (size_t i = 0; i < keepers.count && !sim->failure[0]; i++) {
+        const struct sim_node *keeper = sim_twin_find(sim, &keepers.nodes[i]);
+        if (!keeper)
+            sim_fail(sim, "%s has a replica that does not exist", job);
+        else if (keeper != node && !keeper->is_malicious) // a malicious node need not store anything
+            check_keeper(sim, node, job, keeper);
+    }
+}

@@ -1,0 +1,51 @@
+#include "tests/sim/invariants/sim_rule.h"
+
+#include "tests/sim/world/sim.h"
+
+const char *sim_rule_text(enum sim_rule rule)
+{
+    static const char *const texts[] = {
+        [SIM_RULE_SIGNED] = "every started job was signed by an operator",
+        [SIM_RULE_FORGED] = "records not signed by an operator are rejected",
+        [SIM_RULE_ALLOWED] = "no job starts while known to be paused, deleted or changed",
+        [SIM_RULE_EARLY] = "nothing starts before its due time",
+        [SIM_RULE_DUE] = "every start is at a due time that the oracle predicts",
+        [SIM_RULE_DENIED] = "the runner never has to deny a start",
+        [SIM_RULE_TAKEOVER] = "an owner starts runs only after a takeover since its last restart or pause",
+        [SIM_RULE_GIVEN_UP] = "a node that promised a job to another starts no run of it as owner",
+        [SIM_RULE_PROMISED] = "takeover promises are kept, even after a power cut",
+        [SIM_RULE_RUNNING] = "a node does not restart a due time whose run is alive",
+        [SIM_RULE_ATTEMPT] = "no node starts one attempt twice",
+        [SIM_RULE_DUPLICATE] = "no run is duplicated while all nodes are connected",
+        [SIM_RULE_TABLES] = "all job tables converge",
+        [SIM_RULE_OWNERS] = "all nodes eventually agree on owners and replicas",
+        [SIM_RULE_ONE_OWNER] = "each job eventually has one owner",
+        [SIM_RULE_MEMBERS] = "all nodes eventually see exactly the live members",
+        [SIM_RULE_SUSPECTED] = "no node is considered dead while all are up and connected",
+        [SIM_RULE_OUTCOME] = "each due time eventually has an outcome",
+        [SIM_RULE_INVENTED] = "no node reports due times that are not in the schedule",
+        [SIM_RULE_ACCURATE] = "reported results match what the runs did",
+        [SIM_RULE_SAME] = "all nodes report the same outcomes",
+        [SIM_RULE_MONOTONIC] = "an outcome in a complete reply never regresses",
+        [SIM_RULE_REPLICATED] = "every ledger record eventually reaches all of its replicas",
+        [SIM_RULE_EFFORT] = "no step does enough work to delay replies to peers",
+        [SIM_RULE_PASSIVE] = "a passive clone starts nothing and stays passive after a restart",
+        [SIM_RULE_CLONES] = "of two machines with one key, one becomes passive and is reported",
+        [SIM_RULE_CAPACITY] = "runs never exceed the capacity of their node",
+        [SIM_RULE_PARALLEL] = "a job never exceeds its limit of concurrent runs",
+        [SIM_RULE_PINNED] = "only preemptible runs are frozen",
+        [SIM_RULE_THAWED] = "a run stays frozen only while the queue wants it frozen",
+        [SIM_RULE_QUEUED] = "the queue tracks exactly the waiting and running runs, and never stalls",
+        [SIM_RULE_DISPATCH] =
+            "an executor does not start a dispatched attempt after answering a later takeover",
+        [SIM_RULE_FANOUT] = "a fan-out run is ok only if all of its tasks are",
+        [SIM_RULE_GROUP] = "a group never exceeds its limit while no node is considered dead",
+    };
+    return texts[rule];
+}
+
+bool sim_rule(struct sim *sim, enum sim_rule rule, bool holds)
+{
+    sim->rules[rule]++;
+    return holds;
+}

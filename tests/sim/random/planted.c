@@ -1,0 +1,101 @@
+// planted.c - mutation test for the simulator: enables each planted bug and runs seeds until one fails.
+//
+//   sim_planted [--plant NAME] [--quick] [--seed N] [--count N] [--parallel N]
+// --quick skips the bugs that need many seeds. Each bug must be found within --count seeds (default 1,000).
+#include "tests/sim/random/random_runs.h"
+#include "tests/sim/random/planted_bugs.h"
+
+#include <getopt.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+struct finding {
+    uint64_t seed;
+    char failure[1024];
+    double since_s;
+};
+
+static void record_failure(void *context, uint64_t seed, const struct sim_world_result *result)
+{
+    struct finding *finding = context;
+    if (!result->failure[0] || finding->seed)
+        return;
+    finding->seed = seed;
+    memcpy(finding->failure, result->failure, sizeof finding->failure);
+}
+
+// Returns whether the seed also fails without a planted bug, in which case its failure proves nothing.
+static bool fails_without_bug(uint64_t seed)
+{
+    static uint64_t passing[64]; // seeds known to pass; the same few seeds find most bugs
+    struct finding finding = {0};
+    uint64_t failed;
+    if (passing[seed % COUNT_OF(passing)] == seed)
+        return false;
+    plants_choose(NULL);
+    seed_batch_run(&(struct seed_batch){.first = seed, .count = 1, .parallel = 1}, record_failure, &finding,
+                   &failed);
+    if (failed)
+        printf("planted: seed %llu FAILS WITHOUT A PLANTED BUG: %s\n", (unsigned long long)seed,
+               finding.failure);
+    else
+        passing[seed % COUNT_OF(passing)] = seed;
+    return failed > 0;
+}
+
+static bool is_found(const struct plant *plant, const struct seed_batch *lives)
+{
+    struct finding finding = {.since_s = monotonic_seconds()};
+    uint64_t failed;
+    plants_choose(plant);
+    uint64_t done = seed_batch_run(lives, record_failure, &finding, &failed);
+    double seconds = monotonic_seconds() - finding.since_s;
+    if (failed)
+        printf("planted: rule %u: %s: found after %llu seeds, %.1f s, by seed %llu: %s\n", plant->rule,
+               plant->what, (unsigned long long)done, seconds, (unsigned long long)finding.seed,
+               finding.failure);
+    else
+        printf("planted: rule %u: %s (%s): NOT FOUND in %llu seeds, %.1f s\n", plant->rule, plant->what,
+               plant->name, (unsigned long long)done, seconds);
+    return failed && !fails_without_bug(finding.seed);
+}
+
+int main(int argc, char **argv)
+{
+    static const struct option options[] = {
+        {"plant", required_argument, NULL, 'n'}, {"seed", required_argument, NULL, 's'},
+        {"count", required_argument, NULL, 'c'}, {"parallel", required_argument, NULL, 'p'},
+        {"quick", no_argument, NULL, 'q'},       {0}};
+    struct seed_batch lives = {.first = 1, .count = 1000, .seconds = 3600, .parallel = 1};
+    const char *only = NULL;
+    bool is_quick = false;
+    size_t tried = 0, found = 0;
+    int option;
+    while ((option = getopt_long(argc, argv, "", options, NULL)) != -1) {
+        if (option == 'n')
+            only = optarg;
+        else if (option == 's')
+            lives.first = strtoull(optarg, NULL, 10);
+        else if (option == 'c')
+            lives.count = strtoull(optarg, NULL, 10);
+        else if (option == 'p')
+            lives.parallel = (size_t)MAX_OF(atoi(optarg), 1);
+        else if (option == 'q')
+            is_quick = true;
+        else
+            return 2;
+    }
+    setvbuf(stdout, NULL, _IOLBF, 0);
+    setenv("SIM_QUIET", "1", 1); // otherwise each run prints its own failure
+    for (size_t i = 0; i < plant_count; i++) {
+        if (is_quick && plants[i].is_slow)
+            continue;
+        if (only && strcmp(only, plants[i].name) != 0)
+            continue;
+        tried++;
+        found += is_found(&plants[i], &lives);
+    }
+    printf("planted: %zu of %zu bugs found\n", found, tried);
+    return tried && found == tried ? 0 : 1;
+}

@@ -1,0 +1,555 @@
+#include "tests/sim/random/planted_bugs.h"
+
+#include "crdt/authority_log.h"
+#include "crdt/table.h"
+#include "crdt/table_job.h"
+#include "gossip/member_claims.h"
+#include "gossip/failure_detector.h"
+#include "gossip/members.h"
+#include "gossip/state.h"
+#include "node/calendar/due.h"
+#include "node/core/query/pending_answer.h"
+#include "node/core/core.h"
+#include "node/core/effect.h"
+#include "node/core/event.h"
+#include "node/core/handlers/address_change.h"
+#include "node/core/clone/clone_detection.h"
+#include "node/core/query/peer_query.h"
+#include "node/core/clock/clock_jump.h"
+#include "node/core/ingest/ledger_apply.h"
+#include "node/core/job/jobs.h"
+#include "node/ledger/history.h"
+#include "node/ledger/attempts.h"
+#include "node/ledger/occurrence.h"
+#include "node/ledger/rollout.h"
+#include "node/core/membership/fleet.h"
+#include "node/core/ownership/takeover.h"
+#include "node/core/replication/anti_entropy.h"
+#include "node/core/replication/ledger_writer.h"
+#include "node/core/replication/replication.h"
+#include "node/core/scheduler/admission.h"
+#include "node/core/scheduler/attempt_recovery.h"
+#include "node/core/scheduler/schedule.h"
+#include "node/core/state/outbox.h"
+#include "node/core/core_state.h"
+#include "node/core/triggers/triggers.h"
+#include "proto/base/address.h"
+#include "proto/base/bytes.h"
+#include "proto/record/envelope.h"
+#include "proto/base/ids.h"
+#include "proto/record/ledger.h"
+
+#include <string.h>
+
+enum {
+    NOTHING,
+    BAD_SIGNATURES_PASS,
+    RECORDS_ARE_DROPPED,
+    PAUSES_ARE_IGNORED,
+    MANUAL_RUNS_REPEAT,
+    DUE_TIMES_ARE_OFF,
+    STARTS_ARE_EARLY,
+    OUTCOMES_ARE_LOW,
+    OUTCOMES_ARE_LOST,
+    TAKEOVER_SKIPPED,
+    PEERS_ASSUMED_DEAD,
+    GAPS_ARE_IGNORED,
+    OWNERS_STAY,
+    PROMISES_ARE_NOT_KEPT,
+    PROMISES_ARE_LOWERED,
+    CLAIMS_ARE_NOT_WRITTEN,
+    RUNNING_IS_FORGOTTEN,
+    ATTEMPT_IS_ALWAYS_ONE,
+    ACKS_DO_NOT_COUNT,
+    STALE_STATE_WINS,
+    NO_REPLICATION,
+    NO_ANTI_ENTROPY,
+    QUERIES_STAY_LOCAL,
+    CLAIMS_ARE_TRUSTED,
+    BEACONS_ARE_IGNORED,
+    MOVES_ARE_IGNORED,
+    OLD_DISKS_STAY_OLD,
+    CLOCK_JUMPS_STAY,
+    FORGERS_ARE_TRUSTED,
+    CLONES_ARE_IGNORED,
+    CLONE_STATE_LOST,
+    DEMANDS_ARE_IGNORED,
+    ALL_ARE_PREEMPTIBLE,
+    THAWS_ARE_NOT_SENT,
+    QUEUE_NOT_WOKEN,
+    QUEUED_DO_NOT_COUNT,
+    EXPIRY_NOT_RECORDED,
+    NO_PERMIT_SURVEY,
+    ADOPTED_HOLD_NOTHING,
+    HOLDERS_ARE_NOT_LISTED,
+    FAILED_TASKS_COUNT_AS_OK,
+};
+
+const struct plant plants[] = {
+    [BAD_SIGNATURES_PASS - 1] = {"signature", 1, "invalid signatures are accepted", .is_slow = false},
+    [RECORDS_ARE_DROPPED - 1] = {"dropped", 2, "some nodes drop some records from peers", .is_slow = false},
+    [PAUSES_ARE_IGNORED - 1] = {"pause", 3, "pauses are ignored", .is_slow = false},
+    [MANUAL_RUNS_REPEAT - 1] = {"order", 4, "a manual run repeats whenever its job is evaluated",
+                                .is_slow = true},
+    [DUE_TIMES_ARE_OFF - 1] = {"due", 4, "due times are a millisecond late", .is_slow = false},
+    [STARTS_ARE_EARLY - 1] = {"early", 4, "runs start before their due time", .is_slow = false},
+    [OUTCOMES_ARE_LOW - 1] = {"low", 5, "the outcome comes from the second-to-last attempt", .is_slow = true},
+    [OUTCOMES_ARE_LOST - 1] = {"lost", 5, "some outcomes are reported as open", .is_slow = false},
+    [TAKEOVER_SKIPPED - 1] = {"unasked", 6, "the top-ranked node skips the takeover protocol",
+                              .is_slow = true},
+    [PEERS_ASSUMED_DEAD - 1] = {"hasty", 6, "a takeover treats all other nodes as dead", .is_slow = true},
+    [GAPS_ARE_IGNORED - 1] = {"gap", 6, "a node stays owner after being suspended", .is_slow = true},
+    [OWNERS_STAY - 1] = {"stubborn", 6, "a node stays owner after answering a takeover", .is_slow = false},
+    [PROMISES_ARE_NOT_KEPT - 1] = {"forgetful", 7, "promises are not persisted", .is_slow = false},
+    [PROMISES_ARE_LOWERED - 1] = {"lower", 7, "a takeover is granted despite a higher promise",
+                                  .is_slow = false},
+    [CLAIMS_ARE_NOT_WRITTEN - 1] = {"unclaimed", 7, "the cursor advances without a claim", .is_slow = false},
+    [RUNNING_IS_FORGOTTEN - 1] = {"silent", 8, "runs reported in takeover replies are forgotten",
+                                  .is_slow = true},
+    [ATTEMPT_IS_ALWAYS_ONE - 1] = {"anew", 8, "every attempt has number 1", .is_slow = false},
+    [ACKS_DO_NOT_COUNT - 1] = {"deaf", 11, "acks are not counted", .is_slow = true},
+    [STALE_STATE_WINS - 1] = {"old", 11, "a node's stale state overrides its newer state", .is_slow = true},
+    [NO_REPLICATION - 1] = {"unkept", 12, "records are not sent to replicas", .is_slow = true},
+    [NO_ANTI_ENTROPY - 1] = {"unoffered", 12, "new replicas do not receive older records", .is_slow = true},
+    [QUERIES_STAY_LOCAL - 1] = {"alone", 12, "history queries are not forwarded to peers", .is_slow = false},
+    [CLAIMS_ARE_TRUSTED - 1] = {"gullible", 7, "any claim by a live node is trusted", .is_slow = true},
+    [BEACONS_ARE_IGNORED - 1] = {"strangers", 11, "beacons from isolated nodes are ignored", .is_slow = true},
+    [MOVES_ARE_IGNORED - 1] = {"unmoved", 11, "a node ignores changes of its own address", .is_slow = true},
+    [OLD_DISKS_STAY_OLD - 1] = {"memory", 11, "a restored node does not raise its generation",
+                                .is_slow = true},
+    [CLOCK_JUMPS_STAY - 1] = {"unborn", 4, "records with future timestamps are not undone", .is_slow = true},
+    [FORGERS_ARE_TRUSTED - 1] = {"credulous", 7, "claims from any node are trusted like the owner's",
+                                 .is_slow = false},
+    [CLONES_ARE_IGNORED - 1] = {"copies", 11, "a node ignores messages from its passive clone",
+                                .is_slow = true},
+    [CLONE_STATE_LOST - 1] = {"reborn", 11, "a restarted clone forgets that it is a clone", .is_slow = true},
+    [DEMANDS_ARE_IGNORED - 1] = {"demand", 8, "a run uses one slot regardless of its demand",
+                                 .is_slow = true},
+    [ALL_ARE_PREEMPTIBLE - 1] = {"frozen", 8, "non-preemptible runs are frozen", .is_slow = true},
+    [THAWS_ARE_NOT_SENT - 1] = {"thaw", 5, "the runner is not told to resume a frozen run", .is_slow = true},
+    [QUEUE_NOT_WOKEN - 1] = {"idle", 5, "the queue is not checked when a run ends", .is_slow = false},
+    [QUEUED_DO_NOT_COUNT - 1] = {"parallel", 8, "a queued run does not make its job busy", .is_slow = true},
+    [EXPIRY_NOT_RECORDED - 1] = {"unlimited", 5, "a run that waits too long gets no outcome",
+                                 .is_slow = true},
+    [NO_PERMIT_SURVEY - 1] = {"unsurveyed", 8, "a new group owner ignores existing permits", .is_slow = true},
+    [ADOPTED_HOLD_NOTHING - 1] = {"adopted", 8, "an adopted run does not count toward its group",
+                                  .is_slow = true},
+    [HOLDERS_ARE_NOT_LISTED - 1] = {"unlisted", 8, "a node does not report the permits that it holds",
+                                    .is_slow = true},
+    [FAILED_TASKS_COUNT_AS_OK - 1] = {"whole", 5, "a fan-out run succeeds although tasks failed",
+                                      .is_slow = false},
+};
+const size_t plant_count = COUNT_OF(plants);
+
+static int chosen;
+static const struct core *stepping; // the core being stepped, or NULL when the simulator is the caller
+
+void plants_choose(const struct plant *plant)
+{
+    chosen = plant ? (int)(plant - plants) + 1 : NOTHING;
+}
+
+static bool is_planted(int plant)
+{
+    return chosen == plant && stepping;
+}
+
+#define WRAP(type, name, ...)                                                                                \
+    type __real_##name(__VA_ARGS__);                                                                         \
+    type __wrap_##name(__VA_ARGS__)
+
+WRAP(void, core_step, struct core *core, const struct event *event);
+
+void __wrap_core_step(struct core *core, const struct event *event)
+{
+    stepping = core;
+    __real_core_step(core, event);
+    stepping = NULL;
+}
+
+WRAP(int, envelope_verify_next, const struct envelope *envelope, const struct fleet_id *fleet,
+     const struct public_key *key, struct envelope_group *last, struct record_id *ret_id);
+
+int __wrap_envelope_verify_next(const struct envelope *envelope, const struct fleet_id *fleet,
+                                const struct public_key *key, struct envelope_group *last,
+                                struct record_id *ret_id)
+{
+    int outcome = __real_envelope_verify_next(envelope, fleet, key, last, ret_id);
+    if (outcome != ENVELOPE_FORGED || !is_planted(BAD_SIGNATURES_PASS))
+        return outcome;
+    *ret_id = envelope_id(envelope, fleet, key);
+    return 0;
+}
+
+WRAP(int, table_add, struct table *table, const struct authority_log *log, struct bytes envelope,
+     struct record_id *ret_id);
+
+int __wrap_table_add(struct table *table, const struct authority_log *log, struct bytes envelope,
+                     struct record_id *ret_id)
+{
+    unsigned sum = 0;
+    for (size_t i = 0; i < envelope.size; i++)
+        sum += envelope.data[i];
+    bool is_victim = is_planted(RECORDS_ARE_DROPPED) && stepping->self.id.b[0] % 2 && sum % 4 == 0;
+    return is_victim ? TABLE_KNOWN : __real_table_add(table, log, envelope, ret_id);
+}
+
+WRAP(bool, table_job_is_paused, const struct table_job *job, int64_t wall_ms);
+
+bool __wrap_table_job_is_paused(const struct table_job *job, int64_t wall_ms)
+{
+    return !is_planted(PAUSES_ARE_IGNORED) && __real_table_job_is_paused(job, wall_ms);
+}
+
+WRAP(struct known_due *, known_find, const struct known *known, const struct known_key *key);
+
+struct known_due *__wrap_known_find(const struct known *known, const struct known_key *key)
+{
+    bool hides = is_planted(MANUAL_RUNS_REPEAT) && key->trigger == OCCURRENCE_ORDER;
+    return hides ? NULL : __real_known_find(known, key);
+}
+
+WRAP(bool, due_next, const struct due *due, int64_t after_ms, int64_t *ret_due_ms);
+
+bool __wrap_due_next(const struct due *due, int64_t after_ms, int64_t *ret_due_ms)
+{
+    bool found = __real_due_next(due, after_ms, ret_due_ms);
+    if (found && is_planted(DUE_TIMES_ARE_OFF))
+        *ret_due_ms += 1;
+    return found;
+}
+
+WRAP(void, jobs_add_pending, struct job *job, const struct jobs_pending *pending);
+
+void __wrap_jobs_add_pending(struct job *job, const struct jobs_pending *pending)
+{
+    struct jobs_pending made = *pending;
+    if (is_planted(STARTS_ARE_EARLY))
+        made.start_ms -= 700;
+    if (is_planted(ATTEMPT_IS_ALWAYS_ONE))
+        made.attempt = 1;
+    __real_jobs_add_pending(job, &made);
+}
+
+WRAP(enum ledger_status, history_status, const struct history_due *due);
+
+enum ledger_status __wrap_history_status(const struct history_due *due)
+{
+    enum ledger_status status = __real_history_status(due);
+    if (is_planted(OUTCOMES_ARE_LOW) && due->run_count > 1)
+        return due->runs[due->run_count - 2].status;
+    if (is_planted(OUTCOMES_ARE_LOST) && due->key.due_ms % 7 == 0)
+        return LEDGER_OPEN;
+    return status;
+}
+
+WRAP(void, takeover_start, struct takeovers *takeovers, struct job *job);
+
+void __wrap_takeover_start(struct takeovers *takeovers, struct job *job)
+{
+    if (!is_planted(TAKEOVER_SKIPPED)) {
+        __real_takeover_start(takeovers, job);
+        return;
+    }
+    job->tenure.role = TENURE_OWNER;
+    job->tenure.epoch =
+        (struct ledger_epoch){.number = job->tenure.promised.number + 1, .node = takeovers->self->id};
+    job->tenure.promised = job->tenure.epoch;
+    triggers_recover(takeovers->schedule, job);
+    schedule_job(takeovers->schedule, job);
+}
+
+WRAP(bool, fleet_is_gone, const struct fleet *fleet, const struct node_id *id);
+
+bool __wrap_fleet_is_gone(const struct fleet *fleet, const struct node_id *id)
+{
+    return is_planted(PEERS_ASSUMED_DEAD) || __real_fleet_is_gone(fleet, id);
+}
+
+WRAP(void, takeover_drop_all, struct takeovers *takeovers);
+
+void __wrap_takeover_drop_all(struct takeovers *takeovers)
+{
+    if (!is_planted(GAPS_ARE_IGNORED))
+        __real_takeover_drop_all(takeovers);
+}
+
+struct kept_role {
+    enum tenure_role role;
+    struct ledger_epoch epoch;
+};
+
+WRAP(bool, takeover_on_request, struct takeovers *takeovers, const struct node_id *from, struct bytes body);
+
+bool __wrap_takeover_on_request(struct takeovers *takeovers, const struct node_id *from, struct bytes body)
+{
+    struct kept_role kept[16];
+    size_t count = MIN_OF(takeovers->jobs->count, COUNT_OF(kept));
+    for (size_t i = 0; i < count; i++) {
+        kept[i] = (struct kept_role){takeovers->jobs->items[i]->tenure.role,
+                                     takeovers->jobs->items[i]->tenure.epoch};
+        if (is_planted(PROMISES_ARE_LOWERED))
+            takeovers->jobs->items[i]->tenure.promised = (struct ledger_epoch){0};
+    }
+    bool outcome = __real_takeover_on_request(takeovers, from, body);
+    for (size_t i = 0; i < count && is_planted(OWNERS_STAY); i++) {
+        takeovers->jobs->items[i]->tenure.role = kept[i].role;
+        takeovers->jobs->items[i]->tenure.epoch = kept[i].epoch;
+        schedule_job(takeovers->schedule, takeovers->jobs->items[i]);
+    }
+    return outcome;
+}
+
+WRAP(uint64_t, outbox_write_meta, struct outbox *outbox, const char *key, struct bytes value);
+
+uint64_t __wrap_outbox_write_meta(struct outbox *outbox, const char *key, struct bytes value)
+{
+    bool drops = is_planted(PROMISES_ARE_NOT_KEPT) && strncmp(key, "epoch/", 6) == 0;
+    return drops ? outbox->ticket : __real_outbox_write_meta(outbox, key, value);
+}
+
+WRAP(void, ledger_writer_claim, struct ledger *ledger, struct job *job, const struct ledger_claim *claim);
+
+void __wrap_ledger_writer_claim(struct ledger *ledger, struct job *job, const struct ledger_claim *claim)
+{
+    if (!is_planted(CLAIMS_ARE_NOT_WRITTEN))
+        __real_ledger_writer_claim(ledger, job, claim);
+}
+
+WRAP(void, known_mark_running, struct known *known, const struct run_id *run,
+     const struct ledger_epoch *epoch);
+
+void __wrap_known_mark_running(struct known *known, const struct run_id *run,
+                               const struct ledger_epoch *epoch)
+{
+    if (!is_planted(RUNNING_IS_FORGOTTEN))
+        __real_known_mark_running(known, run, epoch);
+}
+
+struct gossip;
+struct members_node;
+struct judge_ack;
+
+WRAP(void, judge_acked, struct gossip *gossip, struct members_node *node, const struct judge_ack *ack);
+
+void __wrap_judge_acked(struct gossip *gossip, struct members_node *node, const struct judge_ack *ack)
+{
+    if (!is_planted(ACKS_DO_NOT_COUNT))
+        __real_judge_acked(gossip, node, ack);
+}
+
+WRAP(int, claims_compare, uint64_t generation, uint64_t incarnation, const struct members_node *node);
+
+int __wrap_claims_compare(uint64_t generation, uint64_t incarnation, const struct members_node *node)
+{
+    return is_planted(STALE_STATE_WINS) ? 1 : __real_claims_compare(generation, incarnation, node);
+}
+
+WRAP(void, replication_record, struct ledger *ledger, const struct hash *id, struct bytes envelope,
+     const char *const *jobs, size_t job_count);
+
+void __wrap_replication_record(struct ledger *ledger, const struct hash *id, struct bytes envelope,
+                               const char *const *jobs, size_t job_count)
+{
+    if (!is_planted(NO_REPLICATION))
+        __real_replication_record(ledger, id, envelope, jobs, job_count);
+}
+
+WRAP(void, anti_entropy_tick, struct ledger *ledger);
+
+void __wrap_anti_entropy_tick(struct ledger *ledger)
+{
+    if (!is_planted(NO_ANTI_ENTROPY))
+        __real_anti_entropy_tick(ledger);
+}
+
+WRAP(void, ask_fleet, struct intake *intake, struct answer *answer, struct effect_query *query);
+
+// Affects only client queries, because the core would retry its own queries forever.
+void __wrap_ask_fleet(struct intake *intake, struct answer *answer, struct effect_query *query)
+{
+    answer->local |= is_planted(QUERIES_STAY_LOCAL) && answer->client != intake->retired.client;
+    __real_ask_fleet(intake, answer, query);
+}
+
+// Returns whether the bug leaves `due` to the live node that claimed it. Dead nodes fall under another rule.
+static bool is_left_to_another(const struct schedule *schedule, const struct known_due *due)
+{
+    const struct known_attempt *open = due && is_planted(CLAIMS_ARE_TRUSTED) ? known_open_attempt(due) : NULL;
+    return open && !node_id_equal(&open->executor, &schedule->self->id) &&
+           !fleet_is_gone(schedule->fleet, &open->executor);
+}
+
+// Two wrappers are needed: an owner checks a claim at its due time, and again when it reviews the whole job.
+WRAP(bool, recovery_known, struct schedule *schedule, struct job *job, const struct known_key *key);
+WRAP(void, recovery_of_due, struct schedule *schedule, struct job *job, const struct known_due *due);
+
+bool __wrap_recovery_known(struct schedule *schedule, struct job *job, const struct known_key *key)
+{
+    return is_left_to_another(schedule, known_find(&job->attempts, key)) ||
+           __real_recovery_known(schedule, job, key);
+}
+
+void __wrap_recovery_of_due(struct schedule *schedule, struct job *job, const struct known_due *due)
+{
+    if (!is_left_to_another(schedule, due))
+        __real_recovery_of_due(schedule, job, due);
+}
+
+WRAP(void, discovery_on_beacon, struct core *core, const struct address *from, struct bytes packet);
+
+void __wrap_discovery_on_beacon(struct core *core, const struct address *from, struct bytes packet)
+{
+    if (!is_planted(BEACONS_ARE_IGNORED))
+        __real_discovery_on_beacon(core, from, packet);
+}
+
+WRAP(void, discovery_moved, struct core *core, const struct address *addresses, size_t count);
+
+void __wrap_discovery_moved(struct core *core, const struct address *addresses, size_t count)
+{
+    if (!is_planted(MOVES_ARE_IGNORED))
+        __real_discovery_moved(core, addresses, count);
+}
+
+WRAP(void, twin_on_record, struct core *core, struct bytes bytes);
+
+void __wrap_twin_on_record(struct core *core, struct bytes bytes)
+{
+    if (!is_planted(OLD_DISKS_STAY_OLD))
+        __real_twin_on_record(core, bytes);
+}
+
+WRAP(bool, twin_received, struct core *core, struct bytes body);
+
+bool __wrap_twin_received(struct core *core, struct bytes body)
+{
+    return !is_planted(CLONES_ARE_IGNORED) && __real_twin_received(core, body);
+}
+
+WRAP(void, twin_load, struct core *core, struct bytes value);
+
+void __wrap_twin_load(struct core *core, struct bytes value)
+{
+    if (!is_planted(CLONE_STATE_LOST))
+        __real_twin_load(core, value);
+}
+
+WRAP(void, clock_handle_jump, struct intake *intake);
+
+void __wrap_clock_handle_jump(struct intake *intake)
+{
+    __real_clock_handle_jump(intake);
+    if (is_planted(CLOCK_JUMPS_STAY))
+        intake->self->clock.must_restart = false;
+}
+
+WRAP(void, learn_row, struct intake *intake, const struct event_row *row);
+
+// Treats the author of any claim as if the job had been promised to that node.
+void __wrap_learn_row(struct intake *intake, const struct event_row *row)
+{
+    struct job *job =
+        row->kind == EVENT_ROW_CLAIM ? jobs_find(intake->jobs, row->is.claim.occurrence.job) : NULL;
+    if (is_planted(FORGERS_ARE_TRUSTED) && job && job->tenure.role != TENURE_OWNER &&
+        intake->self->is_ready) {
+        size_t trigger = row->is.claim.occurrence.trigger;
+        job->tenure.promised = row->is.claim.epoch;
+        if (trigger < job->trigger_count)
+            job->triggers[trigger].cursor.decided_ms =
+                MAX_OF(job->triggers[trigger].cursor.decided_ms, row->is.claim.occurrence.due_ms);
+    }
+    __real_learn_row(intake, row);
+}
+
+WRAP(struct queue_entry *, queue_add, struct queue *queue, const struct queue_params *wish,
+     const struct resources *demand, uint64_t now_ms);
+
+struct queue_entry *__wrap_queue_add(struct queue *queue, const struct queue_params *wish,
+                                     const struct resources *demand, uint64_t now_ms)
+{
+    struct queue_params changed = *wish;
+    if (is_planted(ALL_ARE_PREEMPTIBLE))
+        changed.preemptible = DEFINITION_PREEMPTIBLE_YES;
+    return __real_queue_add(queue, &changed,
+                            is_planted(DEMANDS_ARE_IGNORED) ? &(struct resources){0} : demand, now_ms);
+}
+
+WRAP(void, queue_remove, struct queue *queue, struct queue_entry *entry);
+
+void __wrap_queue_remove(struct queue *queue, struct queue_entry *entry)
+{
+    uint64_t look_ms = queue->next_move_ms;
+    __real_queue_remove(queue, entry);
+    if (is_planted(QUEUE_NOT_WOKEN))
+        queue->next_move_ms = look_ms;
+}
+
+WRAP(void, runs_signal, struct runs *runs, const struct run *run, enum frame_signal action);
+
+void __wrap_runs_signal(struct runs *runs, const struct run *run, enum frame_signal action)
+{
+    if (!is_planted(THAWS_ARE_NOT_SENT) || action != FRAME_CONTINUE)
+        __real_runs_signal(runs, run, action);
+}
+
+WRAP(bool, schedule_is_unblocked, const struct schedule *schedule, const struct job *job,
+     const struct jobs_pending *pending);
+
+bool __wrap_schedule_is_unblocked(const struct schedule *schedule, const struct job *job,
+                                  const struct jobs_pending *pending)
+{
+    return (is_planted(QUEUED_DO_NOT_COUNT) && job->pending.queued_count && !job->run_count) ||
+           __real_schedule_is_unblocked(schedule, job, pending);
+}
+
+WRAP(void, admission_give_up, struct schedule *schedule, struct job *job, const struct jobs_pending *pending);
+
+void __wrap_admission_give_up(struct schedule *schedule, struct job *job, const struct jobs_pending *pending)
+{
+    if (!is_planted(EXPIRY_NOT_RECORDED))
+        __real_admission_give_up(schedule, job, pending);
+}
+
+WRAP(void, book_set_members, struct book *book, const struct node_id *ids, size_t count);
+
+void __wrap_book_set_members(struct book *book, const struct node_id *ids, size_t count)
+{
+    __real_book_set_members(book, ids, count);
+    for (size_t i = 0; is_planted(NO_PERMIT_SURVEY) && i < book->count; i++)
+        book->rows[i].stage = BOOK_SYNCED;
+}
+
+WRAP(void, permits_add, struct permits *permits, const struct job *job, struct queue_entry *entry,
+     int64_t due_ms);
+
+void __wrap_permits_add(struct permits *permits, const struct job *job, struct queue_entry *entry,
+                        int64_t due_ms)
+{
+    if (!is_planted(ADOPTED_HOLD_NOTHING) || entry->state == QUEUE_WAITING)
+        __real_permits_add(permits, job, entry, due_ms);
+}
+
+WRAP(struct permit_list, permits_list, struct permits *permits, const char *group, uint64_t question);
+
+struct permit_list __wrap_permits_list(struct permits *permits, const char *group, uint64_t question)
+{
+    struct permit_list list = __real_permits_list(permits, group, question);
+    while (is_planted(HOLDERS_ARE_NOT_LISTED) && list.count && list.items[0].is_held)
+        memmove(list.items, list.items + 1, --list.count * sizeof *list.items);
+    return list;
+}
+
+WRAP(struct rollout, rollout_of, const struct known *known, const struct definition *definition,
+     const struct known_due *whole);
+
+struct rollout __wrap_rollout_of(const struct known *known, const struct definition *definition,
+                                 const struct known_due *whole)
+{
+    struct rollout rollout = __real_rollout_of(known, definition, whole);
+    if (is_planted(FAILED_TASKS_COUNT_AS_OK)) {
+        rollout.ok_count += rollout.failed_count;
+        rollout.failed_count = rollout.fresh_count = 0;
+    }
+    return rollout;
+}

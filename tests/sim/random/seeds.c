@@ -1,0 +1,202 @@
+// seeds.c - runs the simulator on random scenarios, one per seed. tools/sim builds and calls this program.
+//
+//   sim_seeds [--seed N] [--count N] [--seconds N] [--parallel N] [--go-on] [--loud] [--twice | --traces]
+//
+// The first seed defaults to the current time in ms. The time limit defaults to 60 s, or to none if --count
+// is given. The first failing seed ends the run (unless --go-on) and is printed with a command to replay it.
+// An invariant that was never exercised in a long run is a failure too.
+//
+// --scramble makes the second run of --twice render all reasons as gibberish (testing builds only).
+// --twice runs each seed twice and checks that the traces are identical. --traces prints only one
+// "seed trace-hash" line per seed, in seed order, so that two versions of the code can be compared with diff.
+#include "tests/sim/random/random_runs.h"
+#include "tests/sim/invariants/sim_rule.h"
+
+#include <getopt.h>
+#include <math.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <time.h>
+#include <unistd.h>
+
+enum { RULES_NEED_SEEDS = 60 }; // with fewer seeds, an invariant may go unexercised by chance
+
+struct tally {
+    uint64_t steps, starts, held_ms;
+    uint64_t rules[SIM_RULE_COUNT];
+    // Trace hashes of the first pass, indexed by seed - first; 0 if the seed failed or did not run
+    uint64_t *traces;
+    uint64_t first;
+    bool is_second;
+    uint64_t differing;
+};
+
+static void print_faults(unsigned troubles)
+{
+    const char *before = "";
+    for (size_t i = 0; i < SIM_FAULT_COUNT; i++) {
+        if (!(troubles >> i & 1))
+            continue;
+        printf("%s%s", before, sim_fault_text(i));
+        before = ", ";
+    }
+}
+
+static void print_result(uint64_t seed, const struct sim_world_result *result)
+{
+    printf("sim: seed %llu: %zu nodes, %zu jobs, %zu runs, %zu duplicates, %zu faults (",
+           (unsigned long long)seed, result->node_count, result->job_count, result->start_count,
+           result->duplicate_count, result->fault_count);
+    print_faults(result->faults);
+    printf("), %llu steps, trace %016llx\n", (unsigned long long)result->step_count,
+           (unsigned long long)result->trace);
+    if (result->failure[0])
+        printf("sim: seed %llu FAILED: %s\n     replay it: tools/sim %s--seed %llu --count 1 --loud\n",
+               (unsigned long long)seed, result->failure, getenv("SIM_SANITIZE") ? "--sanitize " : "",
+               (unsigned long long)seed);
+}
+
+static void record_result(void *context, uint64_t seed, const struct sim_world_result *result)
+{
+    struct tally *tally = context;
+    tally->steps += result->step_count;
+    tally->starts += result->start_count;
+    tally->held_ms += result->elapsed_ms;
+    for (size_t i = 0; i < SIM_RULE_COUNT; i++)
+        tally->rules[i] += result->rules[i];
+    uint64_t *trace = tally->traces ? &tally->traces[seed - tally->first] : NULL;
+    if (tally->is_second && *trace && *trace != result->trace) {
+        printf("sim: seed %llu FAILED: the second run differs from the first\n", (unsigned long long)seed);
+        tally->differing++;
+    }
+    if (!tally->is_second)
+        print_result(seed, result);
+    if (trace && !tally->is_second)
+        *trace = result->failure[0] ? 0 : result->trace;
+}
+
+// Counts pairs of seeds with the same trace hash. Any such pair means that the hash covers too little.
+static uint64_t count_equal_traces(const struct tally *tally, uint64_t count)
+{
+    uint64_t equal = 0;
+    for (uint64_t i = 0; i < count; i++)
+        for (uint64_t k = 0; k < i; k++)
+            equal += tally->traces[i] && tally->traces[i] == tally->traces[k];
+    if (equal)
+        printf("sim: FAILED: %llu pairs of seeds have the same trace\n", (unsigned long long)equal);
+    return equal;
+}
+
+static uint64_t count_idle_rules(const struct tally *tally)
+{
+    uint64_t idle = 0;
+    for (size_t i = 0; i < SIM_RULE_COUNT; i++) {
+        printf("sim: %12llu times: %s\n", (unsigned long long)tally->rules[i],
+               sim_rule_text((enum sim_rule)i));
+        idle += tally->rules[i] == 0;
+    }
+    return idle;
+}
+
+static int run_all(struct seed_batch *lives, bool twice)
+{
+    struct tally tally = {.first = lives->first};
+    uint64_t failed, failed_again = 0, idle = 0;
+    double start_s = monotonic_seconds();
+    if (twice)
+        tally.traces = base_alloc((size_t)lives->count, sizeof *tally.traces);
+    uint64_t done = seed_batch_run(lives, record_result, &tally, &failed);
+    if (twice) {
+        tally.is_second = true;
+        if (getenv("SIM_IGNORE_WORDING"))
+            setenv("KATYDID_SCRAMBLE", "1", 1);
+        lives->count = done;
+        lives->seconds *= 10;
+        done += seed_batch_run(lives, record_result, &tally, &failed_again);
+        tally.differing += count_equal_traces(&tally, lives->count);
+        free(tally.traces);
+    }
+    double seconds = monotonic_seconds() - start_s;
+    if (done >= RULES_NEED_SEEDS)
+        idle = count_idle_rules(&tally);
+    if (idle)
+        printf("sim: FAILED: %llu invariants were never exercised\n", (unsigned long long)idle);
+    bool passed = !failed && !failed_again && !tally.differing && !idle;
+    printf("sim: %llu seeds, %llu steps, %llu runs, %.1f hours in %.0f s (%.0f times real time), %s\n",
+           (unsigned long long)done, (unsigned long long)tally.steps, (unsigned long long)tally.starts,
+           (double)tally.held_ms / 3.6e6, seconds, (double)tally.held_ms / 1000 / seconds,
+           passed ? "passed" : "FAILED");
+    return passed ? 0 : 1;
+}
+
+static void record_trace(void *context, uint64_t seed, const struct sim_world_result *result)
+{
+    struct tally *tally = context;
+    tally->traces[seed - tally->first] = result->trace;
+    if (result->failure[0])
+        fprintf(stderr, "sim: seed %llu FAILED: %s\n", (unsigned long long)seed, result->failure);
+}
+
+static int print_traces(struct seed_batch *lives)
+{
+    struct tally tally = {.first = lives->first};
+    uint64_t failed;
+    tally.traces = base_alloc((size_t)lives->count, sizeof *tally.traces);
+    lives->keep_going = true;
+    setenv("SIM_QUIET", "1", 1);
+    uint64_t done = seed_batch_run(lives, record_trace, &tally, &failed);
+    for (uint64_t i = 0; i < done; i++)
+        printf("%llu %016llx\n", (unsigned long long)(lives->first + i), (unsigned long long)tally.traces[i]);
+    free(tally.traces);
+    return failed ? 1 : 0;
+}
+
+static uint64_t draw_seed(void)
+{
+    struct timespec now;
+    clock_gettime(CLOCK_REALTIME, &now);
+    return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
+}
+
+int main(int argc, char **argv)
+{
+    static const struct option options[] = {
+        {"seed", required_argument, NULL, 's'},    {"count", required_argument, NULL, 'c'},
+        {"seconds", required_argument, NULL, 't'}, {"parallel", required_argument, NULL, 'p'},
+        {"go-on", no_argument, NULL, 'g'},         {"loud", no_argument, NULL, 'l'},
+        {"twice", no_argument, NULL, '2'},         {"traces", no_argument, NULL, 'r'},
+        {"scramble", no_argument, NULL, 'x'},      {0}};
+    struct seed_batch lives = {.first = draw_seed(), .count = UINT64_MAX, .seconds = -1, .parallel = 1};
+    bool twice = false, traces = false;
+    int option;
+    while ((option = getopt_long(argc, argv, "", options, NULL)) != -1) {
+        if (option == 's')
+            lives.first = strtoull(optarg, NULL, 10);
+        else if (option == 'c')
+            lives.count = strtoull(optarg, NULL, 10);
+        else if (option == 't')
+            lives.seconds = atof(optarg);
+        else if (option == 'p')
+            lives.parallel = (size_t)MAX_OF(atoi(optarg), 1);
+        else if (option == 'g')
+            lives.keep_going = true;
+        else if (option == 'l')
+            setenv("SIM_LOUD", "1", 1);
+        else if (option == '2')
+            twice = true;
+        else if (option == 'r')
+            traces = true;
+        else if (option == 'x') // with --twice: the second run has scrambled wording
+            setenv("SIM_IGNORE_WORDING", "1", 1);
+        else
+            return 2;
+    }
+    if ((twice || traces) && lives.count == UINT64_MAX) {
+        fprintf(stderr, "sim_seeds: --twice and --traces need --count\n");
+        return 2;
+    }
+    if (lives.seconds < 0)
+        lives.seconds = lives.count == UINT64_MAX ? 60 : HUGE_VAL;
+    setvbuf(stdout, NULL, _IOLBF, 0);
+    return traces ? print_traces(&lives) : run_all(&lives, twice);
+}

@@ -1,0 +1,240 @@
+// scenario_clock_jump_edges.c - edge cases when a clock jump is corrected, mainly records for due times in the near
+// future.
+#include "tests/sim/world/scenario.h"
+
+#include "node/core/effect.h"
+#include "node/core/clock/clock_trust.h"
+#include "node/core/core_state.h"
+#include "node/io/store/writer.h"
+#include "proto/base/bytes.h"
+#include "proto/record/definition.h"
+#include "proto/record/envelope.h"
+#include "proto/base/ids.h"
+#include "proto/record/ledger.h"
+#include "proto/reason/reason.h"
+#include "tests/sim/invariants/sim_replicas.h"
+#include "tests/sim/world/sim_fleet.h"
+#include "tests/sim/world/sim_malicious.h"
+
+static const struct sim_job pulse = {.name = "pulse", .every_ms = SECONDS(5), .work = {"for=300"}};
+static const struct sim_job each = {
+    .name = "pulse", .every_ms = SECONDS(5), .spread = DEFINITION_SPREAD_ALL, .work = {"for=300"}};
+
+// Writes a skip record to the node's disk that marks an upcoming due time as missed.
+static void put_skip_record(struct sim_node *node, const struct sim_node *signer, int64_t due_ms)
+{
+    const struct ledger_verdict verdict = {.occurrence = sim_liar_due(node, "main/pulse", due_ms),
+                                           .last_due_ms = due_ms,
+                                           .count = 1,
+                                           .status = LEDGER_MISSED,
+                                           .reason = REASON_CONST(CLAIM_ABANDONED),
+                                           .at_ms = due_ms + (int64_t)HOURS(24)};
+    struct buffer body = {0}, envelope = {0};
+    ledger_verdicts_encode(&verdict, 1, &body);
+    const struct record_id id =
+        envelope_sign(&signer->identity->signer, ENVELOPE_VERDICT, buffer_view(&body), &envelope);
+    const struct effect_write write = {.kind = EFFECT_WRITE_LEDGER,
+                                       .record = id.hash,
+                                       .record_kind = ENVELOPE_VERDICT,
+                                       .signer = signer->identity->id,
+                                       .envelope = buffer_view(&envelope)};
+    assert_int_equal(writer_perform(&node->disk.database, &write), 0);
+    buffer_deinit(&body);
+    buffer_deinit(&envelope);
+}
+
+static void assert_all_outcomes(struct sim *sim)
+{
+    sim_run(sim, MINUTES(5));
+    for (size_t i = 0; i < sim->node_count; i++)
+        assert_int_equal(scenario_count(sim->nodes[i], "pulse", LEDGER_OPEN), 0);
+    scenario_end(sim);
+}
+
+static void skip_record_for_next_minute_is_undone(void **state)
+{
+    (void)state;
+    struct sim *sim = scenario_begin(1, 1, "2026-09-22 12:00:00");
+    struct sim_node *node = sim->nodes[0];
+    scenario_define(node, &pulse);
+    sim_run(sim, MINUTES(1));
+    const int64_t due_ms = scenario_time("2026-09-22 12:02:00");
+    put_skip_record(node, node, due_ms);
+    sim_node_power_cut(node);
+    sim_node_step_clock(node, HOURS(24));
+    sim_node_switch_on(node);
+    sim_run(sim, SECONDS(10));
+    sim_node_step_clock(node, -(int64_t)HOURS(24));
+    assert_all_outcomes(sim);
+}
+
+// Both clocks were ahead, and one is corrected just before the other.
+static void node_unsure_of_time_hands_no_job_over(void **state)
+{
+    (void)state;
+    const int64_t ahead_ms[] = {HOURS(11), HOURS(24)};
+    for (uint64_t turn = 0; turn < 32; turn++) {
+        uint64_t wait_ms = turn % 8 * 400;
+        struct sim *sim = scenario_begin(2 + turn / 8, 2, "2026-09-22 12:00:00");
+        scenario_define(sim->nodes[0], &pulse);
+        sim_run(sim, MINUTES(1));
+        for (size_t i = 0; i < 2; i++) {
+            put_skip_record(sim->nodes[i], sim->nodes[1], scenario_time("2026-09-22 12:02:00"));
+            sim_node_power_cut(sim->nodes[i]);
+            sim_node_step_clock(sim->nodes[i], ahead_ms[i]);
+            sim_node_switch_on(sim->nodes[i]);
+        }
+        sim_run(sim, SECONDS(10));
+        sim_node_kill_network(sim->nodes[0]);
+        sim_run(sim, wait_ms);
+        for (size_t i = 0; i < 2; i++) {
+            sim_node_step_clock(sim->nodes[i], -ahead_ms[i]);
+            sim_run(sim, 200);
+        }
+        assert_all_outcomes(sim);
+    }
+}
+
+// The node receives the job before it learns the fleet's time.
+static void joining_node_with_slow_clock_skips_no_earlier_runs(void **state)
+{
+    (void)state;
+    for (uint64_t seed = 1; seed <= 8; seed++) {
+        struct sim *sim = sim_new(seed, 3, scenario_time("2026-09-22 12:00:00"));
+        sim_fleet_make_late(sim->fleet, 2);
+        sim_node_switch_on(sim->nodes[0]);
+        sim_node_switch_on(sim->nodes[1]);
+        sim_run(sim, SECONDS(5));
+        scenario_define(sim->nodes[0], &each);
+        scenario_pause(sim->nodes[0], "pulse");
+        scenario_admit(sim->nodes[0], 2);
+        sim_node_step_clock(sim->nodes[2], -(int64_t)HOURS(2));
+        sim_node_switch_on(sim->nodes[2]);
+        sim_run(sim, SECONDS(20));
+        sim_node_step_clock(sim->nodes[2], HOURS(2));
+        scenario_resume(sim->nodes[0], "pulse");
+        assert_all_outcomes(sim);
+    }
+}
+
+// The disk has a future record that looked valid by the clock at load time. The clock is then corrected
+// before any peer has compared clocks with the node.
+static void future_record_is_undone_by_correction_after_boot(void **state)
+{
+    (void)state;
+    for (uint64_t wait_ms = 100; wait_ms < 2000; wait_ms += 200) {
+        struct sim *sim = scenario_begin(93, 3, "2026-09-22 12:00:00");
+        struct sim_node *node = sim->nodes[1];
+        const int64_t due_ms = scenario_time("2026-09-22 23:00:00");
+        scenario_define(node, &pulse);
+        sim_run(sim, MINUTES(1));
+        put_skip_record(node, sim->nodes[0], due_ms);
+        sim_node_power_cut(node);
+        sim_node_step_clock(node, HOURS(22));
+        scenario_partition(sim, 1 << 1, 5);
+        sim_node_switch_on(node);
+        sim_run(sim, wait_ms);
+        sim_node_step_clock(node, -(int64_t)HOURS(22));
+        sim_net_heal_all(sim);
+        sim_run(sim, MINUTES(3));
+        sim_copies_check(sim, node, "main/pulse");
+        scenario_end(sim);
+    }
+}
+
+// One skip record covers the time from the power cut to tomorrow and is undone. A second record, for one due
+// time within that range, stays.
+static void claim_closed_during_jump_hides_no_earlier_due_time(void **state)
+{
+    (void)state;
+    struct sim *sim = scenario_begin(1, 1, "2026-09-22 12:00:00");
+    struct sim_node *node = sim->nodes[0];
+    scenario_define(node, &pulse);
+    sim_run(sim, MINUTES(1));
+    sim_node_power_cut(node);
+    sim_node_step_clock(node, HOURS(24));
+    sim_node_switch_on(node);
+    scenario_until(sim, "2026-09-22 12:02:10");
+    put_skip_record(node, node, scenario_time("2026-09-22 12:02:00"));
+    sim_node_step_clock(node, -(int64_t)HOURS(24));
+    assert_all_outcomes(sim);
+}
+
+// The process that undoes a clock jump has only a wrong cursor and a wrong clock itself (seed 1080002473).
+static void jump_undone_during_second_jump_leaves_no_cursor(void **state)
+{
+    (void)state;
+    struct sim *sim = scenario_begin(1, 1, "2026-09-22 12:00:00");
+    struct sim_node *node = sim->nodes[0];
+    scenario_define(node, &pulse);
+    sim_run(sim, MINUTES(1));
+    sim_node_power_cut(node);
+    sim_node_step_clock(node, HOURS(24));
+    sim_node_switch_on(node);
+    sim_run(sim, SECONDS(10));
+    sim_node_kill_network(node);
+    sim_run(sim, SECONDS(10));
+    sim_node_step_clock(node, (int64_t)MINUTES(110) - (int64_t)HOURS(24));
+    for (int i = 0; i < 1000 && sim_node_is_up(node); i++)
+        sim_run(sim, 10);
+    assert_false(sim_node_is_up(node)); // the network process is restarting
+    sim_node_step_clock(node, -(int64_t)MINUTES(110));
+    assert_all_outcomes(sim);
+}
+
+static bool trusts_clock_after_boot(struct sim_node *node, int64_t step_ms)
+{
+    sim_node_power_cut(node);
+    sim_node_set_time_source(node, false);
+    sim_node_step_clock(node, step_ms);
+    sim_node_switch_on(node);
+    sim_run(node->sim, SECONDS(20));
+    return clock_is_trusted(&node->core->self);
+}
+
+// Regression (seed 1250006740): the node trusted its wrong clock, so its only peer undid an hour of real
+// history.
+static void stored_time_detects_slow_clock_without_jobs(void **state)
+{
+    (void)state;
+    for (int64_t back_ms = (int64_t)HOURS(1); back_ms <= (int64_t)HOURS(7); back_ms *= 7) {
+        struct sim *sim = scenario_begin(1, 1, "2026-09-22 12:00:00");
+        struct sim_node *node = sim->nodes[0];
+        sim_run(sim, MINUTES(1));
+        assert_false(trusts_clock_after_boot(node, -back_ms));
+        assert_false(trusts_clock_after_boot(node, 0));
+        sim_run(sim, MINUTES(40)); // the clock does not become trusted with time
+        assert_false(clock_is_trusted(&node->core->self));
+        assert_true(trusts_clock_after_boot(node, back_ms));
+        scenario_end(sim);
+    }
+}
+
+static void stored_time_from_wrong_clock_is_ignored(void **state)
+{
+    (void)state;
+    struct sim *sim = scenario_begin(1, 1, "2026-09-22 12:00:00");
+    struct sim_node *node = sim->nodes[0];
+    sim_node_step_clock(node, HOURS(7)); // far enough ahead for the node to store the time
+    sim_node_set_time_source(node, true);
+    sim_run(sim, MINUTES(1));
+    sim_node_step_clock(node, -(int64_t)HOURS(2));
+    sim_run(sim, MINUTES(15));
+    assert_true(trusts_clock_after_boot(node, 0));
+    scenario_end(sim);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(skip_record_for_next_minute_is_undone),
+        cmocka_unit_test(node_unsure_of_time_hands_no_job_over),
+        cmocka_unit_test(future_record_is_undone_by_correction_after_boot),
+        cmocka_unit_test(joining_node_with_slow_clock_skips_no_earlier_runs),
+        cmocka_unit_test(claim_closed_during_jump_hides_no_earlier_due_time),
+        cmocka_unit_test(jump_undone_during_second_jump_leaves_no_cursor),
+        cmocka_unit_test(stored_time_detects_slow_clock_without_jobs),
+        cmocka_unit_test(stored_time_from_wrong_clock_is_ignored),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,307 @@
+// scenario_node_faults.c - faults on one node: power cuts, killed processes, downtime, clock steps and disk
+// failures.
+#include "crdt/table.h"
+#include "crdt/table_job.h"
+#include "node/core/event.h"
+#include "node/core/core_state.h"
+#include "proto/record/definition.h"
+#include "proto/record/ledger.h"
+#include "tests/sim/world/scenario.h"
+
+#include <string.h>
+
+static void define_three(struct sim_node *node)
+{
+    const struct sim_job minutely = {
+        .name = "minutely", .every_ms = SECONDS(60), .work = {"for=7000", "say=500"}};
+    const struct sim_job often = {
+        .name = "often", .every_ms = SECONDS(15), .work = {"for=1000", "spread=9000"}};
+    const struct sim_job failing = {.name = "failing",
+                                    .every_ms = SECONDS(90),
+                                    .retry_times = 2,
+                                    .retry_delay_ms = 3000,
+                                    .work = {"for=500", "fails=1"}};
+    scenario_define(node, &minutely);
+    scenario_define(node, &often);
+    scenario_define(node, &failing);
+}
+
+// Asserts that every due time has an outcome and that no acknowledged result was lost.
+static void expect_outcomes(struct sim_node *node)
+{
+    assert_true(scenario_due_count(node, "minutely") > 0);
+    assert_true(scenario_due_count(node, "often") > 0);
+    assert_true(scenario_due_count(node, "failing") > 0);
+    assert_int_equal(node->sim->check->duplicate_count, 0);
+}
+
+static void power_cuts_at_random_moments_lose_nothing_acknowledged(void **state)
+{
+    (void)state;
+    for (uint64_t seed = 1; seed <= 10; seed++) {
+        struct sim *sim = scenario_begin(seed, 1, "2026-09-22 10:00:20");
+        struct sim_node *node = sim->nodes[0];
+        define_three(node);
+        for (int cut = 0; cut < 20; cut++) {
+            sim_run(sim, sim_between(sim, 100, 60000));
+            sim_node_power_cut(node);
+            sim_run(sim, sim_between(sim, 0, 3000));
+            sim_node_switch_on(node);
+        }
+        sim_run(sim, MINUTES(2));
+        expect_outcomes(node);
+        scenario_end(sim);
+    }
+}
+
+static void kills_of_both_processes_lose_nothing_acknowledged(void **state)
+{
+    (void)state;
+    for (uint64_t seed = 1; seed <= 5; seed++) {
+        struct sim *sim = scenario_begin(100 + seed, 1, "2026-09-22 10:00:20");
+        struct sim_node *node = sim->nodes[0];
+        define_three(node);
+        for (int kill = 0; kill < 20; kill++) {
+            sim_run(sim, sim_between(sim, 100, 30000));
+            sim_node_kill(node);
+            sim_run(sim, sim_between(sim, 0, 2000));
+            sim_node_start(node);
+        }
+        sim_run(sim, MINUTES(2));
+        expect_outcomes(node);
+        scenario_end(sim);
+    }
+}
+
+static void new_network_process_adopts_live_runs(void **state)
+{
+    (void)state;
+    struct sim *sim = scenario_begin(7, 1, "2026-09-22 10:00:20");
+    struct sim_node *node = sim->nodes[0];
+    const struct sim_job slow = {.name = "slow", .every_ms = MINUTES(2), .work = {"for=60000", "say=4000"}};
+    scenario_define(node, &slow);
+    scenario_until(sim, "2026-09-22 10:02:20");
+    sim_node_kill_network(node);
+    scenario_until(sim, "2026-09-22 10:03:30");
+    assert_int_equal(scenario_starts(sim, "slow"), 1);
+    assert_int_equal(sim_check_last_start(sim, "slow")->status, LEDGER_OK);
+    scenario_all(node, "slow", LEDGER_OK);
+    scenario_end(sim);
+}
+
+static void network_processes_that_die_all_the_time_start_nothing_twice(void **state)
+{
+    (void)state;
+    for (uint64_t seed = 1; seed <= 5; seed++) {
+        struct sim *sim = scenario_begin(200 + seed, 1, "2026-09-22 10:00:20");
+        struct sim_node *node = sim->nodes[0];
+        define_three(node);
+        for (int kill = 0; kill < 40; kill++) {
+            sim_run(sim, sim_between(sim, 50, 20000));
+            sim_node_kill_network(node);
+        }
+        sim_run(sim, MINUTES(2));
+        expect_outcomes(node);
+        scenario_end(sim);
+    }
+}
+
+static void off_for_an_hour(enum definition_catch_up catch_up, uint64_t within_ms, size_t run, size_t missed)
+{
+    struct sim *sim = scenario_begin(8, 1, "2026-09-22 10:00:20");
+    struct sim_node *node = sim->nodes[0];
+    const struct sim_job job = {.name = "job",
+                                .every_ms = MINUTES(5),
+                                .catch_up = catch_up,
+                                .catch_up_within_ms = within_ms,
+                                .busy = DEFINITION_BUSY_QUEUE,
+                                .work = {"for=3000"}};
+    scenario_define(node, &job);
+    scenario_until(sim, "2026-09-22 10:12:00");
+    sim_node_power_cut(node);
+    scenario_until(sim, "2026-09-22 11:12:00"); // 12 due times have passed
+    sim_node_switch_on(node);
+    scenario_until(sim, "2026-09-22 11:14:30");
+    assert_int_equal(scenario_starts(sim, "job"), 2 + run);
+    assert_int_equal(scenario_count(node, "job", LEDGER_MISSED), missed);
+    scenario_until(sim, "2026-09-22 11:31:00");
+    assert_int_equal(scenario_starts(sim, "job"), 2 + run + 4);
+    scenario_end(sim);
+}
+
+static void an_hour_off_catches_up_none(void **state)
+{
+    (void)state;
+    off_for_an_hour(DEFINITION_CATCH_UP_NONE, 0, 0, 12);
+}
+
+static void an_hour_off_catches_up_the_last(void **state)
+{
+    (void)state;
+    off_for_an_hour(DEFINITION_CATCH_UP_LAST, 0, 1, 11);
+}
+
+static void an_hour_off_catches_up_all_within_the_window(void **state)
+{
+    (void)state;
+    off_for_an_hour(DEFINITION_CATCH_UP_ALL, HOURS(2), 12, 0);
+    off_for_an_hour(DEFINITION_CATCH_UP_ALL, MINUTES(21), 4, 8);
+}
+
+static void last_due_time_outside_window_is_not_caught_up(void **state)
+{
+    (void)state;
+    off_for_an_hour(DEFINITION_CATCH_UP_LAST, SECONDS(90), 0, 12);
+}
+
+static void a_clock_that_jumps_ahead_catches_up_like_time_off(void **state)
+{
+    (void)state;
+    struct sim *sim = scenario_begin(9, 1, "2026-09-22 10:00:20");
+    struct sim_node *node = sim->nodes[0];
+    const struct sim_job job = {.name = "job", .every_ms = MINUTES(5), .work = {"for=3000"}};
+    scenario_define(node, &job);
+    scenario_until(sim, "2026-09-22 10:06:00");
+    sim_node_step_clock(node, (int64_t)MINUTES(30)); // the node's clock now shows 10:36
+    sim_run(sim, MINUTES(1));
+    assert_int_equal(scenario_starts(sim, "job"), 2);
+    assert_int_equal(sim_check_last_start(sim, "job")->due_ms, scenario_time("2026-09-22 10:35:00"));
+    sim_run(sim, MINUTES(4));
+    assert_int_equal(scenario_starts(sim, "job"), 3);
+    scenario_end(sim);
+}
+
+static void a_clock_that_falls_back_repeats_nothing(void **state)
+{
+    (void)state;
+    struct sim *sim = scenario_begin(10, 1, "2026-09-22 10:00:20");
+    struct sim_node *node = sim->nodes[0];
+    const struct sim_job job = {.name = "job", .every_ms = MINUTES(5), .work = {"for=3000"}};
+    scenario_define(node, &job);
+    scenario_until(sim, "2026-09-22 10:31:00");
+    sim->check->lag_ms = MINUTES(1);                  // tolerated error until the node accepts the new time
+    sim_node_step_clock(node, -(int64_t)MINUTES(20)); // back to 10:11
+    sim_run(sim, MINUTES(45));
+    scenario_all(node, "job", LEDGER_OK);
+    assert_int_equal(scenario_starts(sim, "job"), 11); // 10:05 to 10:55, each once
+    assert_int_equal(sim->check->duplicate_count, 0);
+    scenario_end(sim);
+}
+
+static void run_claimed_before_sleep_starts_after_it(void **state)
+{
+    (void)state;
+    struct sim *sim = scenario_begin(13, 1, "2026-09-22 10:00:20");
+    struct sim_node *node = sim->nodes[0];
+    const struct sim_job one = {.name = "one", .every_ms = MINUTES(1), .work = {"for=300"}};
+    const struct sim_job each = {
+        .name = "each", .every_ms = MINUTES(1), .spread = DEFINITION_SPREAD_ALL, .work = {"for=300"}};
+    scenario_define(node, &one);
+    scenario_define(node, &each);
+    scenario_until(sim, "2026-09-22 10:04:59"); // 10:05 is already claimed
+    sim_node_sleep(node);
+    sim_run(sim, SECONDS(5));
+    sim_node_wake(node);
+    sim_run(sim, MINUTES(3));
+    scenario_all(node, "one", LEDGER_OK);
+    scenario_all(node, "each", LEDGER_OK);
+    assert_int_equal(sim->check->duplicate_count, 0);
+    scenario_end(sim);
+}
+
+static void full_disk_accepts_pauses_but_not_definitions(void **state)
+{
+    (void)state;
+    struct sim *sim = scenario_begin(11, 1, "2026-09-22 10:00:20");
+    struct sim_node *node = sim->nodes[0];
+    struct sim_job job = {.name = "job", .every_ms = MINUTES(1), .work = {"for=3000"}};
+    scenario_define(node, &job);
+    sim_run(sim, MINUTES(3));
+    sim_disk_fill(&node->disk, true);
+    sim_run(sim, MINUTES(3)); // runs write to the disk, so the core now knows that it is full
+    job.work[0] = "for=1";
+    assert_int_equal(sim_person_put(sim, node, sim_job_define(sim, &job)), SIM_PUT_REFUSED);
+    scenario_pause(node, "job");
+    size_t starts = scenario_starts(sim, "job");
+    sim_run(sim, MINUTES(5));
+    assert_int_equal(scenario_starts(sim, "job"), starts);
+    sim_disk_fill(&node->disk, false);
+    sim_run(sim, SECONDS(5));
+    scenario_resume(node, "job");
+    sim_run(sim, MINUTES(5));
+    assert_int_equal(scenario_starts(sim, "job"), starts + 5);
+    assert_int_equal(scenario_count(node, "job", LEDGER_SKIPPED), 5);
+    scenario_end(sim);
+}
+
+static bool has_job(const struct sim_node *node, const char *name)
+{
+    const struct table_job *row = table_find_job(&node->core->self.table, "main", name);
+    return row && row->life % 2 == 1;
+}
+
+// The change itself reveals that the disk is full. A change that has taken effect must not be reported as
+// rejected.
+static void change_on_full_disk_is_applied_or_rejected(void **state)
+{
+    (void)state;
+    struct sim *sim = scenario_begin(16, 1, "2026-09-22 10:00:20");
+    struct sim_node *node = sim->nodes[0];
+    const struct sim_job job = {.name = "job", .every_ms = MINUTES(1), .work = {"for=3000"}};
+    const struct sim_job late = {.name = "late", .every_ms = MINUTES(1), .work = {"for=3000"}};
+    sim_disk_fill(&node->disk, true);
+    bool is_added = sim_person_put(sim, node, sim_job_define(sim, &job)) == SIM_PUT_ADDED;
+    assert_true(has_job(node, "job") == is_added);
+    assert_int_equal(node->core->self.storage, EVENT_STORAGE_FULL);
+    assert_int_equal(sim_person_put(sim, node, sim_job_define(sim, &late)), SIM_PUT_REFUSED);
+    assert_false(has_job(node, "late"));
+    sim_node_kill(node);
+    sim_node_start(node);
+    sim_run(sim, MINUTES(3));
+    assert_true(has_job(node, "job") == is_added);
+    assert_int_equal(scenario_starts(sim, "job") > 0, is_added);
+    scenario_end(sim);
+}
+
+static void a_disk_that_fails_starts_nothing_more(void **state)
+{
+    (void)state;
+    struct sim *sim = scenario_begin(12, 1, "2026-09-22 10:00:20");
+    struct sim_node *node = sim->nodes[0];
+    const struct sim_job job = {.name = "job", .every_ms = MINUTES(1), .work = {"for=3000"}};
+    scenario_define(node, &job);
+    sim_run(sim, MINUTES(3));
+    size_t starts = scenario_starts(sim, "job");
+    sim_disk_break(&node->disk);
+    sim_run(sim, MINUTES(10));
+    assert_in_range(scenario_starts(sim, "job"), starts, starts + 1);
+    assert_int_equal(sim_person_put(sim, node, sim_job_pause(sim, "job")), SIM_PUT_REFUSED);
+    sim_disk_repair(&node->disk);
+    sim_node_kill(node);
+    sim_node_start(node);
+    sim_run(sim, MINUTES(5));
+    assert_true(scenario_due_count(node, "job") > 15);
+    assert_int_equal(sim->check->duplicate_count, 0);
+    scenario_end(sim);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(power_cuts_at_random_moments_lose_nothing_acknowledged),
+        cmocka_unit_test(kills_of_both_processes_lose_nothing_acknowledged),
+        cmocka_unit_test(new_network_process_adopts_live_runs),
+        cmocka_unit_test(network_processes_that_die_all_the_time_start_nothing_twice),
+        cmocka_unit_test(an_hour_off_catches_up_none),
+        cmocka_unit_test(an_hour_off_catches_up_the_last),
+        cmocka_unit_test(an_hour_off_catches_up_all_within_the_window),
+        cmocka_unit_test(last_due_time_outside_window_is_not_caught_up),
+        cmocka_unit_test(a_clock_that_jumps_ahead_catches_up_like_time_off),
+        cmocka_unit_test(a_clock_that_falls_back_repeats_nothing),
+        cmocka_unit_test(run_claimed_before_sleep_starts_after_it),
+        cmocka_unit_test(full_disk_accepts_pauses_but_not_definitions),
+        cmocka_unit_test(change_on_full_disk_is_applied_or_rejected),
+        cmocka_unit_test(a_disk_that_fails_starts_nothing_more),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,229 @@
+// scenario_dependencies.c - job dependencies: chains, fan-in, and owners that die partway through.
+#include "tests/sim/world/scenario.h"
+
+#include <string.h>
+
+static const char *const A[] = {"main/a"}, *const B[] = {"main/b"}, *const BOTH[] = {"main/a", "main/b"},
+                         *const ALL_JOBS[] = {"*"};
+static const struct definition_trigger AFTER_A = {.kind = DEFINITION_AFTER, .jobs = A, .job_count = 1};
+static const struct definition_trigger AFTER_B = {.kind = DEFINITION_AFTER, .jobs = B, .job_count = 1};
+static const struct definition_trigger AFTER_BOTH = {
+    .kind = DEFINITION_AFTER, .jobs = BOTH, .job_count = 2, .all = true};
+static const struct definition_trigger ALERT = {
+    .kind = DEFINITION_AFTER, .jobs = ALL_JOBS, .job_count = 1, .outcome = DEFINITION_OUTCOME_NOT_OK};
+
+static const struct sim_job JOB_B = {.name = "b", .waits = &AFTER_A, .work = {"for=700"}};
+static const struct sim_job JOB_C = {.name = "c", .waits = &AFTER_B, .work = {"for=700"}};
+
+static void define_chain(struct sim *sim, uint64_t every_ms)
+{
+    const struct sim_job a = {.name = "a", .every_ms = every_ms, .work = {"for=1000"}};
+    scenario_define(sim->nodes[0], &a);
+    scenario_define(sim->nodes[0], &JOB_B);
+    scenario_define(sim->nodes[0], &JOB_C);
+}
+
+static void a_chain_runs_once_each_time_its_first_job_does(void **state)
+{
+    (void)state;
+    struct sim *sim = scenario_begin(31, 3, "2026-09-22 10:00:20");
+    define_chain(sim, MINUTES(2));
+    sim_run(sim, MINUTES(11));
+    assert_true(scenario_starts(sim, "a") >= 5);
+    assert_int_equal(scenario_starts(sim, "b"), scenario_starts(sim, "a"));
+    assert_int_equal(scenario_starts(sim, "c"), scenario_starts(sim, "a"));
+    assert_true(scenario_outcomes_equal(sim, "c"));
+    scenario_end(sim);
+}
+
+static void downstream_job_is_not_repeated_after_restart(void **state)
+{
+    (void)state;
+    struct sim *sim = scenario_begin(32, 1, "2026-09-22 10:00:20");
+    define_chain(sim, HOURS(1));
+    scenario_run_now(sim->nodes[0], "a");
+    sim_run(sim, SECONDS(30));
+    assert_int_equal(scenario_starts(sim, "c"), 1);
+    for (int restart = 0; restart < 3; restart++) {
+        sim_node_kill(sim->nodes[0]);
+        sim_run(sim, SECONDS(5));
+        sim_node_start(sim->nodes[0]);
+        sim_run(sim, SECONDS(30));
+    }
+    assert_int_equal(scenario_starts(sim, "b"), 1);
+    assert_int_equal(scenario_starts(sim, "c"), 1);
+    scenario_end(sim);
+}
+
+// The owner of one job in the chain dies, at a different moment for each seed, and does not return.
+static void chain_survives_death_of_any_owner(void **state)
+{
+    (void)state;
+    static const char *const names[] = {"a", "b", "c"};
+    for (uint64_t seed = 0; seed < 24; seed++) {
+        struct sim *sim = scenario_begin(100 + seed, 3, "2026-09-22 10:00:20");
+        define_chain(sim, HOURS(1));
+        sim_run(sim, SECONDS(10));
+        struct sim_node *victim = scenario_owner(sim, names[seed % 3]);
+        assert_non_null(victim);
+        scenario_run_now(scenario_other(sim, victim), "a");
+        sim_run(sim, seed / 3 * 500);
+        sim_node_kill(victim);
+        sim_run(sim, MINUTES(3));
+        assert_true(scenario_starts(sim, "a") >= 1);
+        assert_true(scenario_starts(sim, "b") >= 1);
+        assert_true(scenario_starts(sim, "c") >= 1);
+        sim_node_start(victim);
+        sim_run(sim, MINUTES(3));
+        assert_true(scenario_outcomes_equal(sim, "b"));
+        assert_true(scenario_outcomes_equal(sim, "c"));
+        scenario_end(sim);
+    }
+}
+
+static void fan_in_runs_once_per_shared_due_time(void **state)
+{
+    (void)state;
+    struct sim *sim = scenario_begin(33, 3, "2026-09-22 10:00:20");
+    const struct sim_job a = {.name = "a", .every_ms = MINUTES(1), .work = {"for=1000"}};
+    const struct sim_job b = {.name = "b", .every_ms = MINUTES(2), .work = {"for=20000"}};
+    const struct sim_job both = {.name = "both", .waits = &AFTER_BOTH, .work = {"for=500"}};
+    scenario_define(sim->nodes[0], &a);
+    scenario_define(sim->nodes[1], &b);
+    scenario_define(sim->nodes[2], &both);
+    sim_run(sim, MINUTES(9));
+    assert_true(scenario_starts(sim, "b") >= 4);
+    assert_true(scenario_starts(sim, "both") <= scenario_starts(sim, "b"));
+    assert_true(scenario_starts(sim, "both") + 1 >= scenario_starts(sim, "b"));
+    scenario_end(sim);
+}
+
+static void downstream_job_runs_on_both_sides_of_partition(void **state)
+{
+    (void)state;
+    struct sim *sim = scenario_begin(34, 4, "2026-09-22 10:00:20");
+    define_chain(sim, MINUTES(2));
+    sim_run(sim, MINUTES(3));
+    scenario_partition(sim, 3, 12);
+    sim_run(sim, MINUTES(6));
+    size_t runs_of_a = scenario_starts(sim, "a");
+    assert_true(scenario_starts(sim, "c") + 1 >= runs_of_a);
+    sim_net_heal_all(sim);
+    sim_run(sim, MINUTES(10));
+    assert_true(scenario_outcomes_equal(sim, "a"));
+    assert_true(scenario_outcomes_equal(sim, "b"));
+    assert_true(scenario_outcomes_equal(sim, "c"));
+    scenario_end(sim);
+}
+
+static void successful_retry_triggers_no_failure_job(void **state)
+{
+    (void)state;
+    static const struct definition_trigger not_ok = {
+        .kind = DEFINITION_AFTER, .jobs = A, .job_count = 1, .outcome = DEFINITION_OUTCOME_NOT_OK};
+    struct sim *sim = scenario_begin(35, 2, "2026-09-22 10:00:20");
+    const struct sim_job a = {
+        .name = "a", .every_ms = HOURS(1), .work = {"exit=1"}, .retry_times = 2, .retry_delay_ms = 2000};
+    const struct sim_job alarm = {.name = "alarm", .waits = &not_ok, .work = {"for=100"}};
+    scenario_define(sim->nodes[0], &a);
+    scenario_define(sim->nodes[0], &alarm);
+    scenario_run_now(sim->nodes[0], "a");
+    sim_run(sim, SECONDS(3));
+    assert_int_equal(scenario_starts(sim, "alarm"),
+                     0); // the first attempt has failed, and two retries remain
+    sim_run(sim, MINUTES(1));
+    assert_int_equal(scenario_starts(sim, "a"), 3);
+    assert_int_equal(scenario_starts(sim, "alarm"), 1);
+    scenario_end(sim);
+}
+
+static void failing_alert_job_does_not_trigger_itself(void **state)
+{
+    (void)state;
+    struct sim *sim = scenario_begin(36, 2, "2026-09-22 10:00:20");
+    const struct sim_job a = {.name = "a", .every_ms = HOURS(1), .work = {"exit=1"}};
+    const struct sim_job alert = {.name = "alert", .waits = &ALERT, .work = {"exit=1"}};
+    scenario_define(sim->nodes[0], &a);
+    scenario_define(sim->nodes[0], &alert);
+    scenario_run_now(sim->nodes[0], "a");
+    sim_run(sim, MINUTES(2));
+    assert_int_equal(scenario_starts(sim, "alert"), 1);
+    scenario_end(sim);
+}
+
+// Consecutive missed due times are recorded as one range, which triggers the alert job once.
+static void range_of_missed_due_times_is_one_alert(void **state)
+{
+    (void)state;
+    struct sim *sim = scenario_begin(37, 1, "2026-09-22 10:00:20");
+    const struct sim_job a = {
+        .name = "a", .every_ms = MINUTES(1), .catch_up = DEFINITION_CATCH_UP_NONE, .work = {"for=100"}};
+    const struct sim_job alert = {.name = "alert", .waits = &ALERT, .work = {"for=100"}};
+    scenario_define(sim->nodes[0], &a);
+    scenario_define(sim->nodes[0], &alert);
+    sim_run(sim, MINUTES(3));
+    sim_node_kill(sim->nodes[0]);
+    sim_run(sim, HOURS(8));
+    sim_node_start(sim->nodes[0]);
+    sim_run(sim, MINUTES(5));
+    assert_true(scenario_starts(sim, "alert") >= 1 && scenario_starts(sim, "alert") <= 2);
+    scenario_end(sim);
+}
+
+static void failing_alert_jobs_do_not_trigger_each_other(void **state)
+{
+    (void)state;
+    struct sim *sim = scenario_begin(38, 2, "2026-09-22 10:00:20");
+    const struct sim_job a = {.name = "a", .every_ms = HOURS(2), .work = {"exit=1"}};
+    struct sim_job alert = {.name = "x", .waits = &ALERT, .work = {"exit=1"}};
+    scenario_define(sim->nodes[0], &a);
+    scenario_define(sim->nodes[0], &alert);
+    alert.name = "y";
+    scenario_define(sim->nodes[0], &alert);
+    scenario_run_now(sim->nodes[0], "a");
+    sim_run(sim, MINUTES(5));
+    assert_int_equal(scenario_starts(sim, "x"), 1);
+    assert_int_equal(scenario_starts(sim, "y"), 1);
+    scenario_end(sim);
+}
+
+// The CLI rejects cycles, but two operators can still create one with concurrent edits.
+static void dependency_cycle_is_rate_limited(void **state)
+{
+    (void)state;
+    static const char *const OF_X[] = {"main/a", "main/y"}, *const OF_Y[] = {"main/x"};
+    static const struct definition_trigger after_y = {
+        .kind = DEFINITION_AFTER, .jobs = OF_X, .job_count = 2, .outcome = DEFINITION_OUTCOME_NOT_OK};
+    static const struct definition_trigger after_x = {
+        .kind = DEFINITION_AFTER, .jobs = OF_Y, .job_count = 1, .outcome = DEFINITION_OUTCOME_NOT_OK};
+    struct sim *sim = scenario_begin(38, 1, "2026-09-22 10:00:20");
+    const struct sim_job a = {.name = "a", .every_ms = HOURS(2), .work = {"exit=1"}};
+    const struct sim_job x = {.name = "x", .waits = &after_y, .work = {"exit=1"}};
+    const struct sim_job y = {.name = "y", .waits = &after_x, .work = {"exit=1"}};
+    scenario_define(sim->nodes[0], &a);
+    scenario_define(sim->nodes[0], &x);
+    scenario_define(sim->nodes[0], &y);
+    scenario_run_now(sim->nodes[0], "a");
+    sim_run(sim, MINUTES(50));
+    assert_true(scenario_starts(sim, "x") <= 61); // includes the run triggered by job a
+    assert_true(scenario_starts(sim, "y") <= 60);
+    assert_true(scenario_starts(sim, "x") >= 10);
+    scenario_end(sim);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_chain_runs_once_each_time_its_first_job_does),
+        cmocka_unit_test(downstream_job_is_not_repeated_after_restart),
+        cmocka_unit_test(chain_survives_death_of_any_owner),
+        cmocka_unit_test(fan_in_runs_once_per_shared_due_time),
+        cmocka_unit_test(downstream_job_runs_on_both_sides_of_partition),
+        cmocka_unit_test(successful_retry_triggers_no_failure_job),
+        cmocka_unit_test(failing_alert_job_does_not_trigger_itself),
+        cmocka_unit_test(range_of_missed_due_times_is_one_alert),
+        cmocka_unit_test(failing_alert_jobs_do_not_trigger_each_other),
+        cmocka_unit_test(dependency_cycle_is_rate_limited),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,288 @@
+// scenario_fanout_changes.c - a fan-out run in progress has its job edited or deleted, or its outcome decided by
+// another node.
+#include "tests/sim/world/scenario.h"
+
+#include "node/core/core_state.h"
+#include "proto/reason/reason.h"
+#include "tests/sim/world/sim_malicious.h"
+
+#include <stdio.h>
+#include <string.h>
+
+static const struct parts ROLLING = {.kind = PARTS_ROLLING, .wait_ms = 5000};
+static const struct definition_trigger ON_DEPLOY = {.kind = DEFINITION_EVENT, .name = "main/deploy"};
+
+// Starts a fleet with the job, which is due at 10:01 unless it has its own trigger.
+static struct sim *begin(size_t node_count, struct sim_job job)
+{
+    struct sim *sim = scenario_begin(5, node_count, "2026-09-22 10:00:00");
+    job.name = "work";
+    job.at_ms = job.every_ms || job.waits ? 0 : scenario_time("2026-09-22 10:01:00");
+    scenario_define(sim->nodes[0], &job);
+    sim_run(sim, SECONDS(5));
+    return sim;
+}
+
+static void spread(struct sim *sim, enum definition_spread how, struct parts parts)
+{
+    struct sim_job job = sim_jobs_find(sim, "work")->job;
+    job.spread = how;
+    job.parts = parts;
+    scenario_define(sim->nodes[0], &job);
+}
+
+struct report { // status and reason of the oldest due time
+    enum ledger_status status;
+    char reason[256];
+};
+
+static void collect_reply(const struct control_reply *reply, void *context)
+{
+    struct report *report = context;
+    if (reply->kind != CONTROL_REPLY_RUN || reply->is.run.is_part)
+        return;
+    report->status = reply->is.run.status;
+    reason_copy(report->reason, sizeof report->reason, reason_text(reply->is.run.reason).text);
+}
+
+static void assert_first(struct sim *sim, enum ledger_status status, const char *reason)
+{
+    struct report report = {0};
+    scenario_request(scenario_other(sim, NULL),
+                     &(struct control_request){.kind = CONTROL_RUNS, .job = "main/work"}, collect_reply,
+                     &report);
+    if (reason)
+        assert_string_equal(report.reason, reason);
+    assert_int_equal(report.status, status);
+}
+
+static size_t starts_of(const struct sim *sim, const char *due)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < sim->check->start_count; i++)
+        count += sim->check->starts[i].due_ms == scenario_time(due);
+    return count;
+}
+
+// Changes how the job fans out during a rollout: once during each task, and once between tasks.
+static void edit_during_rollout(enum definition_spread how, struct parts parts, size_t start_count)
+{
+    for (uint64_t after_ms = 2000; after_ms < 30000; after_ms += 5000) {
+        struct sim *sim =
+            begin(3, (struct sim_job){.every_ms = MINUTES(1), .parts = ROLLING, .work = {"for=10000"}});
+        scenario_until(sim, "2026-09-22 10:01:00");
+        sim_run(sim, after_ms);
+        spread(sim, how, parts);
+        scenario_until(sim, "2026-09-22 10:02:30");
+        assert_int_equal(starts_of(sim, "2026-09-22 10:02:00"), start_count);
+        assert_first(sim, LEDGER_SKIPPED, NULL);
+        scenario_end(sim);
+    }
+}
+
+static void rollout_ends_when_job_is_changed_to_one_node(void **state)
+{
+    (void)state;
+    edit_during_rollout(DEFINITION_SPREAD_ONE, (struct parts){0}, 1);
+}
+
+static void rollout_ends_when_job_is_changed_to_all_nodes(void **state)
+{
+    (void)state;
+    edit_during_rollout(DEFINITION_SPREAD_ALL, (struct parts){0}, 3);
+}
+
+static void rollout_ends_when_job_is_changed_to_shards(void **state)
+{
+    (void)state;
+    edit_during_rollout(DEFINITION_SPREAD_ONE, (struct parts){.kind = PARTS_SHARDS, .count = 4}, 4);
+}
+
+static void per_node_job_changed_to_rolling_has_one_owner(void **state)
+{
+    (void)state;
+    struct sim *sim = begin(5, (struct sim_job){.every_ms = MINUTES(1), .spread = DEFINITION_SPREAD_ALL});
+    scenario_until(sim, "2026-09-22 10:01:50");
+    spread(sim, DEFINITION_SPREAD_ONE, ROLLING);
+    scenario_until(sim, "2026-09-22 10:02:02");
+    assert_int_equal(scenario_owner_count(sim, "work"), 1);
+    assert_int_equal(starts_of(sim, "2026-09-22 10:02:00"), 1);
+    scenario_until(sim, "2026-09-22 10:02:50");
+    assert_int_equal(starts_of(sim, "2026-09-22 10:02:00"), 5);
+    scenario_end(sim);
+}
+
+static void started_run_keeps_its_shard_count(void **state)
+{
+    (void)state;
+    for (int is_manual = 0; is_manual < 2; is_manual++) {
+        struct sim *sim = begin(3, (struct sim_job){.every_ms = is_manual ? HOURS(24) : 0,
+                                                    .parts = {.kind = PARTS_SHARDS, .count = 2},
+                                                    .work = {"for=20000"}});
+        scenario_until(sim, "2026-09-22 10:01:00");
+        if (is_manual)
+            scenario_run_now(sim->nodes[0], "work");
+        sim_run(sim, SECONDS(5));
+        spread(sim, DEFINITION_SPREAD_ONE, (struct parts){.kind = PARTS_SHARDS, .count = 3});
+        sim_run(sim, MINUTES(1));
+        assert_int_equal(scenario_starts(sim, "work"), 2);
+        assert_first(sim, LEDGER_OK, "2 of 2 tasks ok");
+        scenario_end(sim);
+    }
+}
+
+static void remote_manual_run_does_not_block_job_changed_to_per_node(void **state)
+{
+    (void)state;
+    struct sim *sim = begin(3, (struct sim_job){.every_ms = MINUTES(1), .work = {"for=20000"}});
+    struct sim_node *other = scenario_other(sim, scenario_owner(sim, "work"));
+    assert_int_equal(sim_person_put(sim, other, sim_job_run_on(sim, "work", &other->identity->id)),
+                     SIM_PUT_ADDED);
+    sim_run(sim, SECONDS(5));
+    spread(sim, DEFINITION_SPREAD_ALL, (struct parts){0});
+    scenario_until(sim, "2026-09-22 10:02:30");
+    assert_int_equal(starts_of(sim, "2026-09-22 10:02:00"), 3);
+    scenario_end(sim);
+}
+
+static void fanout_run_of_deleted_job_has_an_outcome(void **state)
+{
+    (void)state;
+    struct sim *sim = begin(3, (struct sim_job){.parts = ROLLING, .work = {"for=10000"}});
+    scenario_until(sim, "2026-09-22 10:01:20");
+    scenario_delete(sim->nodes[0], "work");
+    sim_run(sim, MINUTES(5));
+    assert_first(sim, LEDGER_SKIPPED, "the job was deleted");
+    scenario_end(sim);
+}
+
+static void max_shards_run_once_each_despite_owner_restart(void **state)
+{
+    (void)state;
+    static const struct resources_item slots = {RESOURCES_SLOTS, 8};
+    struct sim *sim = sim_new(5, 6, scenario_time("2026-09-22 10:00:00"));
+    for (size_t i = 0; i < 6; i++) {
+        sim->nodes[i]->capacity = (struct resources){&slots, 1};
+        sim_node_switch_on(sim->nodes[i]);
+    }
+    sim_run(sim, SECONDS(15));
+    scenario_define(sim->nodes[0],
+                    &(struct sim_job){.name = "work",
+                                      .at_ms = scenario_time("2026-09-22 10:01:00"),
+                                      .parts = {.kind = PARTS_SHARDS, .count = PARTS_COUNT_MAX},
+                                      .work = {"for=10000", "spread=10000"}});
+    scenario_until(sim, "2026-09-22 10:01:25");
+    sim_node_kill_network(scenario_owner(sim, "work"));
+    sim_run(sim, SECONDS(25));
+    sim_node_kill_network(scenario_owner(sim, "work"));
+    sim_run(sim, MINUTES(3));
+    assert_int_equal(scenario_starts(sim, "work"), PARTS_COUNT_MAX);
+    assert_first(sim, LEDGER_OK, "256 of 256 shards ok");
+    scenario_end(sim);
+}
+
+static void emit(struct sim *sim)
+{
+    assert_int_equal(sim_person_put(sim, sim->nodes[0], sim_job_emit(sim, "deploy", HOURS(1))),
+                     SIM_PUT_ADDED);
+}
+
+static void shards_do_not_count_as_events(void **state)
+{
+    (void)state;
+    struct sim *sim = begin(3, (struct sim_job){.waits = &ON_DEPLOY,
+                                                .parts = {.kind = PARTS_SHARDS, .count = 64},
+                                                .work = {"for=20000"}});
+    emit(sim);
+    sim_run(sim, SECONDS(5));
+    emit(sim);
+    sim_run(sim, MINUTES(5));
+    assert_int_equal(scenario_starts(sim, "work"), 128);
+    scenario_end(sim);
+}
+
+static void rollout_outlasts_its_run_request(void **state)
+{
+    (void)state;
+    struct sim *sim = begin(
+        3, (struct sim_job){.every_ms = HOURS(24), .parts = {.kind = PARTS_ROLLING, .wait_ms = HOURS(1)}});
+    scenario_run_now(sim->nodes[0], "work");
+    sim_run(sim, MINUTES(125));
+    assert_first(sim, LEDGER_OK, "3 of 3 nodes ok");
+    scenario_end(sim);
+}
+
+// The other side of a partition could have written such a record.
+static void tasks_start_once_despite_outcome_from_another_node(void **state)
+{
+    (void)state;
+    struct sim *sim = begin(3, (struct sim_job){.parts = {.kind = PARTS_SHARDS, .count = 3},
+                                                .work = {"for=5000", "spread=20000"}});
+    struct sim_node *owner = scenario_owner(sim, "work"), *other = scenario_other(sim, owner);
+    scenario_until(sim, "2026-09-22 10:01:02");
+    const struct ledger_verdict verdict = {
+        .occurrence = sim_liar_due(other, "main/work", scenario_time("2026-09-22 10:01:00")),
+        .status = LEDGER_MISSED};
+    sim_liar_skip(other, owner, &verdict);
+    sim_run(sim, MINUTES(2));
+    assert_int_equal(scenario_starts(sim, "work"), 3);
+    assert_first(sim, LEDGER_OK, "3 of 3 shards ok");
+    scenario_end(sim);
+}
+
+static void forged_fanout_claim_blocks_no_rollout(void **state)
+{
+    (void)state;
+    struct sim *sim = begin(3, (struct sim_job){.parts = ROLLING, .work = {"for=10000"}});
+    struct sim_node *owner = scenario_owner(sim, "work"), *attacker = scenario_other(sim, owner);
+    scenario_until(sim, "2026-09-22 10:01:02");
+    const struct ledger_claim claim = {
+        .occurrence = sim_liar_due(attacker, "main/work", scenario_time("2026-09-22 10:01:00")),
+        .epoch.number = 999};
+    sim_liar_claim(attacker, owner, &claim);
+    sim_run(sim, MINUTES(2));
+    assert_int_equal(scenario_starts(sim, "work"), 3);
+    assert_first(sim, LEDGER_OK, "3 of 3 nodes ok");
+    scenario_end(sim);
+}
+
+// Claims like these came from the other side of a partition, which then gave up the job (seed 1360001018).
+static void late_claims_do_not_reopen_failed_shards(void **state)
+{
+    (void)state;
+    struct sim *sim =
+        begin(3, (struct sim_job){.parts = {.kind = PARTS_SHARDS, .count = 2}, .work = {"exit=1"}});
+    struct sim_node *other = scenario_other(sim, scenario_owner(sim, "work"));
+    scenario_until(sim, "2026-09-22 10:01:10");
+    struct ledger_claim claim = {.occurrence =
+                                     sim_liar_due(other, "main/work", scenario_time("2026-09-22 10:01:00")),
+                                 .attempt = 2,
+                                 .epoch.number = 1};
+    for (size_t i = 0; i < 2; i++) {
+        sim_liar_claim(other, scenario_owner(sim, "work"), &claim);
+        claim.occurrence.target = parts_target((struct parts_place){.number = 1, .count = 2});
+    }
+    sim_run(sim, MINUTES(2));
+    assert_first(sim, LEDGER_FAILED, "2 of 2 shards failed");
+    scenario_end(sim);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(rollout_ends_when_job_is_changed_to_one_node),
+        cmocka_unit_test(rollout_ends_when_job_is_changed_to_all_nodes),
+        cmocka_unit_test(rollout_ends_when_job_is_changed_to_shards),
+        cmocka_unit_test(per_node_job_changed_to_rolling_has_one_owner),
+        cmocka_unit_test(started_run_keeps_its_shard_count),
+        cmocka_unit_test(remote_manual_run_does_not_block_job_changed_to_per_node),
+        cmocka_unit_test(fanout_run_of_deleted_job_has_an_outcome),
+        cmocka_unit_test(max_shards_run_once_each_despite_owner_restart),
+        cmocka_unit_test(shards_do_not_count_as_events),
+        cmocka_unit_test(rollout_outlasts_its_run_request),
+        cmocka_unit_test(tasks_start_once_despite_outcome_from_another_node),
+        cmocka_unit_test(forged_fanout_claim_blocks_no_rollout),
+        cmocka_unit_test(late_claims_do_not_reopen_failed_shards),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,203 @@
+// scenario_retired_schedules.c - retired schedules: jobs that are deleted or rescheduled while their owner is dead.
+#include "tests/sim/world/scenario.h"
+
+#include "node/core/core_state.h"
+#include "proto/record/definition.h"
+#include "proto/record/ledger.h"
+
+#include <string.h>
+
+// Frequent enough to be claimed in blocks, so a dead owner's claims extend past the end of the schedule.
+static const struct sim_job tick = {.name = "tick", .every_ms = SECONDS(2), .work = {"for=300"}};
+// Pinned to one node, so there are no claims while that node is dead.
+static const struct sim_job pinned = {
+    .name = "tick", .every_ms = SECONDS(15), .node = "n3", .work = {"for=300"}};
+
+// Kills the owner and then changes the job on another node.
+static struct sim_node *change_in_the_gap(struct sim *sim, const struct sim_job *job,
+                                          void (*change)(struct sim_node *node))
+{
+    scenario_define(sim->nodes[0], job);
+    sim_run(sim, SECONDS(30) + sim_random(sim, 5000));
+    struct sim_node *owner = scenario_owner(sim, "tick");
+    assert_non_null(owner);
+    sim_node_power_cut(owner);
+    sim_run(sim, job->node ? sim_between(sim, 20000, 90000) : sim_between(sim, 200, 2500));
+    change(scenario_other(sim, owner));
+    return owner;
+}
+
+static void delete (struct sim_node *node)
+{
+    scenario_delete(node, "tick");
+}
+
+static void reschedule(struct sim_node *node)
+{
+    struct sim_job slower = sim_jobs_find(node->sim, "tick")->job;
+    slower.every_ms = SECONDS(7);
+    scenario_define(node, &slower);
+}
+
+static void delete_and_create(struct sim_node *node)
+{
+    scenario_delete(node, "tick");
+    sim_run(node->sim, SECONDS(3));
+    scenario_define(node, &sim_jobs_find(node->sim, "tick")->job);
+}
+
+// Queries every running node, which fails the simulation if a due time has no outcome.
+static void expect_outcomes(struct sim *sim)
+{
+    for (size_t i = 0; i < sim->node_count; i++)
+        if (sim_node_is_up(sim->nodes[i]))
+            assert_true(scenario_due_count(sim->nodes[i], "tick") > 0);
+    assert_true(scenario_outcomes_equal(sim, "tick"));
+    assert_int_equal(sim->check->duplicate_count, 0);
+}
+
+static void run_cases(uint64_t first_seed, const struct sim_job *job, void (*change)(struct sim_node *node))
+{
+    size_t missed = 0;
+    for (uint64_t seed = first_seed; seed < first_seed + 4; seed++) {
+        struct sim *sim = scenario_begin(seed, 3, "2026-09-22 10:00:00");
+        struct sim_node *owner = change_in_the_gap(sim, job, change);
+        sim_run(sim, MINUTES(1));
+        // Otherwise the new schedule is suspended and its due times stay open
+        if (!job->node || change == delete)
+            expect_outcomes(sim);
+        sim_node_switch_on(owner);
+        sim_run(sim, MINUTES(1));
+        expect_outcomes(sim);
+        missed += scenario_count(owner, "tick", LEDGER_MISSED) + scenario_count(owner, "tick", LEDGER_LOST) +
+                  scenario_count(owner, "tick", LEDGER_BLOCKED);
+        scenario_end(sim);
+    }
+    assert_true(missed > 0);
+}
+
+static void deleted_while_its_owner_is_dead(void **state)
+{
+    (void)state;
+    run_cases(1, &tick, delete);
+    run_cases(5, &pinned, delete);
+}
+
+static void rescheduled_while_its_owner_is_dead(void **state)
+{
+    (void)state;
+    run_cases(11, &tick, reschedule);
+    run_cases(15, &pinned, reschedule);
+}
+
+static void deleted_and_recreated_while_its_owner_is_dead(void **state)
+{
+    (void)state;
+    run_cases(21, &tick, delete_and_create);
+    run_cases(25, &pinned, delete_and_create);
+}
+
+static void rescheduled_then_deleted_while_its_owner_is_dead(void **state)
+{
+    (void)state;
+    struct sim *sim = scenario_begin(29, 3, "2026-09-22 10:00:00");
+    scenario_define(sim->nodes[0], &pinned);
+    scenario_until(sim, "2026-09-22 10:00:59");
+    sim_node_power_cut(sim->nodes[2]); // this node has claimed the next due time
+    sim_run(sim, SECONDS(5));
+    reschedule(sim->nodes[0]);
+    sim_run(sim, SECONDS(20));
+    scenario_delete(sim->nodes[0], "tick");
+    sim_run(sim, MINUTES(5));
+    expect_outcomes(sim);
+    scenario_end(sim);
+}
+
+static void the_next_keeper_settles_when_the_first_dies_too(void **state)
+{
+    (void)state;
+    for (uint64_t seed = 31; seed <= 34; seed++) {
+        struct sim *sim = scenario_begin(seed, 5, "2026-09-22 10:00:00");
+        struct sim_node *owner = change_in_the_gap(sim, seed % 2 ? &tick : &pinned, delete);
+        sim_run(sim, SECONDS(2));
+        struct sim_node *next = scenario_other(sim, owner);
+        sim_node_power_cut(next);
+        sim_run(sim, MINUTES(2));
+        expect_outcomes(sim);
+        sim_node_switch_on(owner);
+        sim_node_switch_on(next);
+        sim_run(sim, MINUTES(2));
+        expect_outcomes(sim);
+        scenario_end(sim);
+    }
+}
+
+static void fleet_offline_after_delete_settles_it_later(void **state)
+{
+    (void)state;
+    struct sim *sim = scenario_begin(41, 3, "2026-09-22 10:00:00");
+    struct sim_node *owner = change_in_the_gap(sim, &pinned, delete);
+    for (size_t i = 0; i < 3; i++)
+        if (sim->nodes[i] != owner)
+            sim_node_kill(sim->nodes[i]); // before any node has closed the old schedule
+    sim_run(sim, MINUTES(10));
+    for (size_t i = 0; i < 3; i++)
+        if (sim->nodes[i] != owner)
+            sim_node_start(sim->nodes[i]);
+    sim_run(sim, MINUTES(1));
+    expect_outcomes(sim);
+    scenario_end(sim);
+}
+
+static void returning_node_closes_its_per_node_due_times(void **state)
+{
+    (void)state;
+    struct sim *sim = scenario_begin(51, 3, "2026-09-22 10:00:00");
+    const struct sim_job each = {
+        .name = "each", .every_ms = SECONDS(5), .spread = DEFINITION_SPREAD_ALL, .work = {"for=300"}};
+    sim->check->propagation_ms = MINUTES(2); // the node returns before it learns of the deletion
+    scenario_define(sim->nodes[0], &each);
+    sim_run(sim, SECONDS(30));
+    sim_node_power_cut(sim->nodes[2]);
+    sim_run(sim, MINUTES(1));
+    scenario_delete(sim->nodes[0], "each");
+    sim_run(sim, MINUTES(1));
+    sim_node_switch_on(sim->nodes[2]);
+    sim_run(sim, MINUTES(4)); // the node's open claims are closed too
+    for (size_t i = 0; i < 3; i++)
+        assert_true(scenario_due_count(sim->nodes[i], "each") > 0);
+    assert_int_equal(scenario_count(sim->nodes[2], "each", LEDGER_MISSED), 12);
+    scenario_end(sim);
+}
+
+static void delete_with_live_owner_writes_no_extra_records(void **state)
+{
+    (void)state;
+    struct sim *sim = scenario_begin(61, 3, "2026-09-22 10:00:00");
+    scenario_define(sim->nodes[0], &tick);
+    sim_run(sim, SECONDS(30));
+    size_t starts = scenario_starts(sim, "tick");
+    scenario_delete(sim->nodes[1], "tick");
+    sim_run(sim, MINUTES(4));
+    for (size_t i = 0; i < 3; i++) {
+        scenario_all(sim->nodes[i], "tick", LEDGER_OK);
+        assert_int_equal(sim->nodes[i]->core->intake.retired.count, 0);
+    }
+    assert_int_equal(scenario_starts(sim, "tick"), starts);
+    scenario_end(sim);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(deleted_while_its_owner_is_dead),
+        cmocka_unit_test(rescheduled_while_its_owner_is_dead),
+        cmocka_unit_test(deleted_and_recreated_while_its_owner_is_dead),
+        cmocka_unit_test(rescheduled_then_deleted_while_its_owner_is_dead),
+        cmocka_unit_test(the_next_keeper_settles_when_the_first_dies_too),
+        cmocka_unit_test(fleet_offline_after_delete_settles_it_later),
+        cmocka_unit_test(returning_node_closes_its_per_node_due_times),
+        cmocka_unit_test(delete_with_live_owner_writes_no_extra_records),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

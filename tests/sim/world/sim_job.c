@@ -1,0 +1,386 @@
+#include "tests/sim/world/sim_job.h"
+
+#include "tests/sim/world/sim.h"
+#include "tests/unit/support/support_records.h"
+#include "tests/unit/support/support_trust.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+enum { REQUEST_TTL_MS = 600000, KEEP_RUNS = 100000 };
+
+void sim_jobs_deinit(struct sim_jobs *jobs)
+{
+    for (size_t i = 0; i < jobs->name_count; i++)
+        free(jobs->names[i].pauses);
+    free(jobs->names);
+    free(jobs->versions);
+    free(jobs->signed_);
+}
+
+static uint64_t next_stamp(struct sim *sim)
+{
+    uint64_t stamp = (uint64_t)(sim_wall_ms(sim) + sim->jobs->ahead_ms) << 16;
+    if (sim->jobs->ahead_ms) // the operator's clock is wrong
+        return stamp;
+    return sim->jobs->stamp = MAX_OF(sim->jobs->stamp + 1, stamp);
+}
+
+static int64_t stamp_ms(uint64_t stamp)
+{
+    return (int64_t)(stamp >> 16);
+}
+
+struct sim_name *sim_jobs_find(const struct sim *sim, const char *name)
+{
+    for (size_t i = 0; i < sim->jobs->name_count; i++)
+        if (strcmp(sim->jobs->names[i].job.name, name) == 0)
+            return &sim->jobs->names[i];
+    return NULL;
+}
+
+static struct sim_name *find_or_add(struct sim *sim, const char *name)
+{
+    struct sim_name *found = sim_jobs_find(sim, name);
+    if (found)
+        return found;
+    struct sim_jobs *jobs = sim->jobs;
+    found = APPEND(jobs->names, jobs->name_count, jobs->name_capacity);
+    *found = (struct sim_name){.job.name = name};
+    snprintf(found->full, sizeof found->full, "main/%s", name);
+    return found;
+}
+
+// --- the oracle ---
+
+int64_t sim_version_next(const struct sim_version *version, int64_t after_ms)
+{
+    int64_t next_ms = INT64_MAX;
+    after_ms = MAX_OF(after_ms, version->since_ms);
+    if (version->from_end)
+        return INT64_MAX;
+    if (version->every_ms) {
+        int64_t period_ms = (int64_t)version->every_ms;
+        next_ms = version->anchor_ms + (after_ms - version->anchor_ms) / period_ms * period_ms;
+        while (next_ms <= after_ms)
+            next_ms += period_ms;
+    } else if (version->at_ms) {
+        next_ms = version->at_ms > after_ms ? version->at_ms : INT64_MAX;
+    } else {
+        for (size_t i = version->due_count; i-- > 0 && version->due_ms[i] > after_ms;)
+            next_ms = version->due_ms[i];
+    }
+    return next_ms <= version->until_ms ? next_ms : INT64_MAX;
+}
+
+bool sim_jobs_is_blacked_out(const struct sim_version *version, int64_t due_ms)
+{
+    int64_t start_ms = due_ms / 3600000 * 3600000 + (int64_t)version->blackout_minute * 60000;
+    return due_ms >= start_ms && due_ms < start_ms + (int64_t)version->blackout_ms;
+}
+
+const struct sim_version *sim_jobs_version_of(const struct sim *sim, const struct hash *definition)
+{
+    for (size_t i = sim->jobs->signed_count; i-- > 0;)
+        if (hash_equal(&sim->jobs->signed_[i].id, definition))
+            return &sim->jobs->versions[sim->jobs->signed_[i].version];
+    return NULL;
+}
+
+bool sim_jobs_was_due(const struct sim *sim, const struct hash *definition, int64_t due_ms)
+{
+    const struct sim_version *version = sim_jobs_version_of(sim, definition);
+    if (!version)
+        return false;
+    struct sim_version unbounded = *version;
+    unbounded.since_ms = 0;
+    unbounded.until_ms = INT64_MAX;
+    return sim_version_next(&unbounded, due_ms - 1) == due_ms;
+}
+
+bool sim_jobs_is_due(const struct sim *sim, const struct hash *definition, int64_t due_ms)
+{
+    const struct sim_version *version = sim_jobs_version_of(sim, definition);
+    if (!version)
+        return false;
+    if (version->from_end)
+        return due_ms >= version->since_ms + (int64_t)version->every_ms;
+    struct sim_version unbounded = *version; // a node may not have received the next version yet
+    unbounded.until_ms = INT64_MAX;
+    return sim_version_next(&unbounded, due_ms - 1) == due_ms;
+}
+
+static void end_version(struct sim *sim, const char *job, uint64_t stamp)
+{
+    for (size_t i = 0; i < sim->jobs->version_count; i++) {
+        struct sim_version *version = &sim->jobs->versions[i];
+        if (strcmp(version->job, job) == 0)
+            version->until_ms = MIN_OF(version->until_ms, stamp_ms(stamp));
+    }
+}
+
+static void begin_version(struct sim *sim, const struct sim_name *name)
+{
+    struct sim_jobs *jobs = sim->jobs;
+    const struct sim_job *job = &name->job;
+    end_version(sim, name->full, name->since);
+    struct sim_version *version = APPEND(jobs->versions, jobs->version_count, jobs->version_capacity);
+    *version = (struct sim_version){.life = name->life,
+                                    .schedule_version = name->schedule_version,
+                                    .since_ms = MIN_OF(stamp_ms(name->since), sim_wall_ms(sim)),
+                                    .until_ms = INT64_MAX,
+                                    .every_ms = job->every_ms,
+                                    .anchor_ms = job->anchor_ms,
+                                    .at_ms = job->at_ms,
+                                    .from_end = job->from_end,
+                                    .waits = job->waits != NULL,
+                                    .blackout_minute = job->blackout_minute,
+                                    .blackout_ms = job->blackout_ms,
+                                    .due_ms = job->due_ms,
+                                    .due_count = job->due_count};
+    memcpy(version->job, name->full, sizeof version->job);
+}
+
+// --- signing ---
+
+struct shape { // storage that a definition points into
+    struct definition_trigger trigger;
+    struct definition_blackout blackout;
+    char blackout_start[32];
+    const char *argv[1 + SIM_JOB_WORD_MAX];
+};
+
+static void name_nodes(const struct sim_job *job, struct definition *definition)
+{
+    snprintf(definition->node, sizeof definition->node, "%s", job->node ? job->node : "");
+    snprintf(definition->prefer, sizeof definition->prefer, "%s", job->prefer ? job->prefer : "");
+    definition->not_nodes = &job->not_node;
+    definition->not_node_count = job->not_node != NULL;
+}
+
+static struct definition definition_of(const struct sim_job *job, struct shape *shape)
+{
+    *shape = (struct shape){.argv = {"work"}};
+    struct definition definition = {.namespace_name = "main",
+                                    .authority_number = 1,
+                                    .triggers = &shape->trigger,
+                                    .trigger_count = 1,
+                                    .zone = job->zone ? job->zone : "UTC",
+                                    .argv = shape->argv,
+                                    .argument_count = 1,
+                                    .user = "nobody",
+                                    .catch_up = job->catch_up,
+                                    .catch_up_within_ms = job->catch_up_within_ms,
+                                    .catch_up_spread_ms = job->catch_up_spread_ms,
+                                    .jitter_ms = job->jitter_ms,
+                                    .blackouts = &shape->blackout,
+                                    .blackout_count = job->blackout_ms ? 1 : 0,
+                                    .not_before_ms = job->not_before_ms,
+                                    .not_after_ms = job->not_after_ms,
+                                    .max_clock_error_ms = job->max_clock_error_ms,
+                                    .busy = job->busy,
+                                    .on_lost = job->on_lost,
+                                    .when = job->when,
+                                    .spread = job->spread,
+                                    .retry_times = job->retry_times,
+                                    .retry_delay_ms = job->retry_delay_ms,
+                                    .retry_growth_milli = job->retry_growth_milli,
+                                    .retry_is_linear = job->retry_is_linear,
+                                    .retry_jitter_ms = job->retry_jitter_ms,
+                                    .total_limit_ms = job->total_limit_ms,
+                                    .pause_after = job->pause_after,
+                                    .parts = job->parts,
+                                    .retry_on = job->retry_on,
+                                    .success_pattern = job->success_pattern,
+                                    .failure_pattern = job->failure_pattern,
+                                    .time_limit_ms = job->time_limit_ms,
+                                    .grace_ms = job->grace_ms,
+                                    .priority = job->priority ? job->priority + 1 : 0,
+                                    .length_ms = job->length_ms,
+                                    .wait_limit_ms = job->wait_limit_ms,
+                                    .preemptible = job->preemptible,
+                                    .demand = job->demand,
+                                    .max_parallel = job->max_parallel,
+                                    .group = job->group,
+                                    .output_limit_bytes = job->output_limit_bytes,
+                                    .keep_runs = job->keep_runs ? job->keep_runs : KEEP_RUNS};
+    snprintf(definition.name, sizeof definition.name, "%s", job->name);
+    definition.needs = job->needs ? &job->needs : NULL;
+    definition.need_count = job->needs != NULL;
+    name_nodes(job, &definition);
+    for (size_t i = 0; i < SIM_JOB_WORD_MAX && job->work[i]; i++)
+        shape->argv[definition.argument_count++] = job->work[i];
+    shape->trigger.kind = job->cron ? DEFINITION_CRON : job->every_ms ? DEFINITION_EVERY : DEFINITION_AT;
+    shape->trigger.expression = job->cron;
+    snprintf(shape->blackout_start, sizeof shape->blackout_start, "%llu * * * *",
+             (unsigned long long)job->blackout_minute);
+    shape->blackout =
+        (struct definition_blackout){.expression = shape->blackout_start, .length_ms = job->blackout_ms};
+    shape->trigger.period_ms = job->cron ? 0 : job->every_ms; // with cron, every_ms is only for the oracle
+    shape->trigger.anchor_ms = job->cron ? 0 : job->anchor_ms;
+    shape->trigger.from_end = job->from_end;
+    if (job->waits)
+        shape->trigger = *job->waits;
+    if (job->at_ms) {
+        shape->trigger.instants_ms = &job->at_ms;
+        shape->trigger.instant_count = 1;
+        shape->trigger.expires_ms = job->expires_ms;
+    }
+    return definition;
+}
+
+static void remember(struct sim *sim, const struct sim_name *name)
+{
+    struct sim_jobs *jobs = sim->jobs;
+    struct sim_signed *item = APPEND(jobs->signed_, jobs->signed_count, jobs->signed_capacity);
+    *item = (struct sim_signed){
+        .id = name->definition, .version = jobs->version_count - 1, .name = (size_t)(name - jobs->names)};
+    for (size_t i = 0; i < jobs->version_count; i++) // the newest version may belong to another job
+        if (strcmp(jobs->versions[i].job, name->full) == 0)
+            item->version = i;
+}
+
+struct sim_record sim_job_define(struct sim *sim, const struct sim_job *job)
+{
+    struct sim_name *name = find_or_add(sim, job->name);
+    struct sim_record record = {0};
+    struct shape shape;
+    struct definition definition = definition_of(job, &shape);
+    struct hash schedule = definition_schedule(&definition);
+    bool is_new = !name->life || name->is_deleted;
+    bool is_new_schedule = is_new || !hash_equal(&schedule, &name->schedule);
+    name->job = *job;
+    definition.stamp = next_stamp(sim);
+    definition.edited_from = is_new ? (struct hash){{0}} : name->definition;
+    if (is_new) {
+        name->life = name->life ? name->life + 1 : 1;
+        name->version = 0;
+        name->is_deleted = false;
+        name->pause_count = 0;
+    }
+    definition.life = name->life;
+    definition.version = ++name->version;
+    if (is_new_schedule) {
+        name->schedule = schedule;
+        name->schedule_version = is_new ? 1 : name->schedule_version + 1;
+        name->since = definition.stamp;
+        begin_version(sim, name);
+    }
+    definition.schedule_version = name->schedule_version;
+    definition.since = name->since;
+    record.id = support_sign_definition(&sim->fleet->operator_, &definition, &record.envelope);
+    name->definition = record.id.hash;
+    remember(sim, name);
+    return record;
+}
+
+static struct sim_record sign_pause(struct sim *sim, struct sim_name *name, int64_t until_ms,
+                                    const struct hash *lifts, size_t count)
+{
+    struct sim_record record = {0};
+    struct pause pause = {.namespace_name = "main",
+                          .life = name->life,
+                          .stamp = next_stamp(sim),
+                          .until_ms = until_ms,
+                          .lifts = lifts,
+                          .lift_count = count,
+                          .authority_number = 1};
+    snprintf(pause.name, sizeof pause.name, "%s", name->job.name);
+    record.id = support_sign_pause(&sim->fleet->operator_, &pause, &record.envelope);
+    return record;
+}
+
+struct sim_record sim_job_pause(struct sim *sim, const char *job)
+{
+    struct sim_name *name = find_or_add(sim, job);
+    struct sim_record record = sign_pause(sim, name, 0, NULL, 0);
+    struct hash *pause = APPEND(name->pauses, name->pause_count, name->pause_capacity);
+    *pause = record.id.hash;
+    return record;
+}
+
+struct sim_record sim_job_pause_until(struct sim *sim, const char *job, int64_t until_ms)
+{
+    return sign_pause(sim, find_or_add(sim, job), until_ms, NULL, 0);
+}
+
+struct sim_record sim_job_resume(struct sim *sim, const char *job, const struct hash *pause)
+{
+    struct sim_name *name = find_or_add(sim, job);
+    if (!pause && !name->pause_count && (name->job.pause_after || name->job.parts.kind == PARTS_ROLLING))
+        pause = &name->definition;
+    if (pause)
+        return sign_pause(sim, name, 0, pause, 1);
+    struct sim_record record = sign_pause(sim, name, 0, name->pauses, name->pause_count);
+    name->pause_count = 0;
+    return record;
+}
+
+struct sim_record sim_job_delete(struct sim *sim, const char *job)
+{
+    struct sim_name *name = find_or_add(sim, job);
+    struct sim_record record = {0};
+    struct removal removal = {
+        .namespace_name = "main", .life = ++name->life, .stamp = next_stamp(sim), .authority_number = 1};
+    snprintf(removal.name, sizeof removal.name, "%s", job);
+    name->is_deleted = true;
+    end_version(sim, name->full, removal.stamp);
+    record.id = support_sign_removal(&sim->fleet->operator_, &removal, &record.envelope);
+    return record;
+}
+
+// Completes and signs a run request. The caller sets its action and targets.
+static struct sim_record sign_request(struct sim *sim, const char *job, struct order order)
+{
+    struct sim_record record = {0};
+    order.life = find_or_add(sim, job)->life;
+    order.not_before_ms = sim_wall_ms(sim);
+    order.not_after_ms = sim_wall_ms(sim) + REQUEST_TTL_MS;
+    order.stamp = next_stamp(sim);
+    order.authority_number = 1;
+    snprintf(order.namespace_name, sizeof order.namespace_name, "main");
+    snprintf(order.name, sizeof order.name, "%s", job);
+    for (size_t i = 0; i < sizeof order.random; i++)
+        order.random[i] = (uint8_t)sim_random(sim, 256);
+    record.id = support_sign_order(&sim->fleet->operator_, &order, &record.envelope);
+    return record;
+}
+
+struct sim_record sim_job_run(struct sim *sim, const char *job)
+{
+    return sign_request(sim, job, (struct order){.action = ORDER_RUN});
+}
+
+struct sim_record sim_job_run_on(struct sim *sim, const char *job, const struct node_id *node)
+{
+    return sign_request(sim, job, (struct order){.action = ORDER_RUN, .targets = node, .target_count = 1});
+}
+
+struct sim_record sim_job_backfill(struct sim *sim, const char *job, int64_t from_ms, int64_t until_ms)
+{
+    return sign_request(sim, job,
+                        (struct order){.action = ORDER_RUN, .from_ms = from_ms, .until_ms = until_ms});
+}
+
+struct sim_record sim_job_cancel(struct sim *sim, const char *job)
+{
+    return sign_request(sim, job, (struct order){.action = ORDER_CANCEL});
+}
+
+struct sim_record sim_job_emit(struct sim *sim, const char *event, uint64_t expires_ms)
+{
+    struct sim_record record = {0};
+    struct buffer body = {0};
+    struct event_record made = {.namespace_name = "main",
+                                .expires_ms = sim_wall_ms(sim) + (int64_t)expires_ms,
+                                .stamp = next_stamp(sim),
+                                .authority_number = 1};
+    snprintf(made.name, sizeof made.name, "%s", event);
+    for (size_t i = 0; i < sizeof made.random; i++)
+        made.random[i] = (uint8_t)sim_random(sim, 256);
+    event_record_encode(&made, &body);
+    record.id = envelope_sign(&sim->fleet->operator_, ENVELOPE_EVENT, buffer_view(&body), &record.envelope);
+    buffer_deinit(&body);
+    return record;
+}

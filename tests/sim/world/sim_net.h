@@ -1,0 +1,46 @@
+// sim_net.h - the simulated network: delayed and lost datagrams, streams that can stall, and partitions.
+//
+// A cut is a one-way partition: nothing from `from` reaches `to`. A stream is reliable and ordered, like TCP.
+// Data sent during a cut is retransmitted after it heals, or the sender's end times out. When a process is
+// killed, its peers see their streams close. After a power cut they see nothing.
+#ifndef TESTS_SIM_WORLD_SIM_NET_H
+#define TESTS_SIM_WORLD_SIM_NET_H
+
+#include "proto/base/address.h"
+#include "proto/base/bytes.h"
+
+struct sim;
+struct sim_node;
+struct sim_stream;
+
+struct sim_net {
+    size_t node_count;
+    uint64_t min_ms, max_ms;    // range of one-way latency
+    unsigned loss, duplication; // datagram loss and duplication rates, per mille
+    bool *cuts;                 // owned; [from * node_count + to]
+    bool *blocks;               // owned; like `cuts`, for datagrams only
+    size_t datagram_max;        // larger datagrams are silently dropped
+    struct sim_stream *streams; // owned; linked list
+    uint64_t accepted;          // last number given to an accepted stream; always even
+    uint64_t broadcast_count;   // number of broadcast datagrams
+    uint64_t datagram_count, datagram_bytes, stream_count, stream_bytes;
+};
+
+struct sim_net *sim_net_new(size_t node_count) WARN_UNUSED;
+void sim_net_free(struct sim_net *net);
+
+void sim_net_cut(struct sim *sim, size_t from, size_t to); // one direction only
+// Drops datagrams between two machines in both directions. Streams keep working.
+void sim_net_block(struct sim *sim, size_t one, size_t other);
+void sim_net_heal(struct sim *sim, size_t from, size_t to);
+void sim_net_heal_all(struct sim *sim);
+bool sim_net_reaches(const struct sim *sim, size_t from, size_t to);
+
+// Network operations of a node's process.
+void sim_net_datagram(struct sim_node *from, const struct address *to, struct bytes data);
+void sim_net_open(struct sim_node *from, uint64_t stream, const struct address *to);
+void sim_net_send(struct sim_node *from, uint64_t stream, struct bytes data);
+void sim_net_close(struct sim_node *from, uint64_t stream);
+void sim_net_end_process(struct sim_node *node, bool kernel_lives);
+
+#endif

@@ -1,0 +1,141 @@
+// sim_runner.h - a simulated runner, which follows the runner's protocol but starts no real processes.
+//
+// It outlives the network process. It has its own job table as a rollback guard, fed by RECORD frames, and a
+// journal that is synced within a second. It denies starts that break the rules relevant here (1 definition,
+// 4 due time, 5 attempts, 0 stale or waiting for RESUME), and reports live and ended runs to a new network
+// process.
+//
+// A job's argv describes its behavior: {"work", "for=5000", "exit=1" ...}. See struct sim_work.
+#ifndef TESTS_SIM_WORLD_SIM_RUNNER_H
+#define TESTS_SIM_WORLD_SIM_RUNNER_H
+
+#include "crdt/authority_log.h"
+#include "crdt/table.h"
+#include "node/ledger/occurrence.h"
+#include "proto/local/runner_frame.h"
+
+struct sim;
+struct sim_node;
+
+struct sim_work {
+    uint64_t for_ms;       // for=: duration
+    uint64_t spread_ms;    // spread=: maximum random extra duration
+    uint64_t output_bytes; // say=: bytes of output, spread over the duration
+    uint64_t mark_bytes;   // mark=: output offset at which "MARK" is printed
+    int32_t exit_code;     // exit=
+    uint32_t fails;        // fails=: number of initial attempts that exit with 1
+    int32_t signal;        // signal=: it dies of this signal
+    bool is_oom;           // oom: it is killed at its memory limit
+    bool ignores_term;     // deaf: ignores TERM
+    bool crashes_machine;  // deadly: the machine loses power when the run ends
+};
+
+enum { SIM_RUNNER_PARKED_MAX = 16, SIM_RUNNER_ZONES_MAX = 16 };
+
+enum sim_run_state { SIM_RUN_LIVE, SIM_RUN_OVER, SIM_RUN_ENDED, SIM_RUN_ACKNOWLEDGED };
+
+struct sim_run { // a run, which is also its journal entry
+    struct run_id id;
+    struct hash occurrence;
+    struct frame_start start;
+    enum sim_run_state state;
+    struct sim_work work;
+    uint64_t grace_ms, time_limit_ms;
+    bool is_judged; // the job's success rules may override the runner's status
+    int32_t pid;
+    int64_t started_wall_ms;
+    uint64_t started_ms, ended_ms, acknowledged_ms; // true times, or 0 if not yet reached
+    uint64_t end_number;                            // incremented to cancel the scheduled end
+    enum ledger_status end_status;
+    int32_t end_exit, end_signal;
+    uint64_t written_bytes;              // bytes of output written by the job
+    uint64_t kept_bytes;                 // bytes of that output stored on the node's disk
+    bool is_closed;                      // the job has closed its output
+    bool has_no_pipe;                    // started by an earlier runner, or ended without output
+    bool is_undone;                      // due in the future after a clock correction, so it may run again
+    bool is_silent;                      // no network process has the output pipe
+    bool is_stopping;                    // has been signalled to stop
+    uint64_t end_ms;                     // true time of the end, unless the run is frozen again
+    uint64_t frozen_since_ms, frozen_ms; // start of the current freeze, or 0; total of earlier freezes
+    uint64_t forks;                      // the runner's fork count when the run started
+    struct hash job;                     // hash of the job's name and incarnation
+    uint64_t slots, gpus;                // resource demand
+    bool is_pinned;                      // the job is not preemptible
+    struct hash group;                   // hash of the concurrency group's name and scope, or zero for none
+    struct frame ended;
+};
+
+struct sim_transit; // a frame in transit from the network process
+
+struct sim_runner {
+    struct sim_node *node;
+    bool is_running;
+    uint64_t number; // incremented when the runner starts or stops
+    uint64_t forks;  // incremented for each network process
+    uint64_t back_off_ms;
+    uint64_t frame_ms;   // arrival time of the last frame sent; keeps frames in order
+    uint64_t receive_ms; // the same for frames from the network process
+    bool needs_resume;
+    bool is_broken; // cannot write its journal, and so starts no runs
+    uint64_t gap_end_ns;
+    uint64_t synced_ms; // true time up to which the journal is durable
+    bool is_dirty;
+    int32_t pid;
+    struct sim_transit *held_first, *held_last; // owned; frames that arrived while stopped
+    struct frame parked[SIM_RUNNER_PARKED_MAX]; // START frames waiting for their definition
+    size_t parked_count;
+    struct authority_log authority;
+    struct table table;
+    struct sim_run **runs; // owned; all runs since the simulation started
+    size_t run_count, run_capacity;
+    size_t open;                             // runs before this index are acknowledged
+    unsigned denied[FRAME_RULE_PENDING + 1]; // number of denials per rule
+    uint8_t when_rule;        // rule under which jobs with conditions are denied, or 0 if conditions hold
+    const char *when_reading; // reason given in that denial
+    const char *zone_version; // tzdata version, or NULL for the default
+    const char *zone_file;    // file served for every zone; NULL for the real one, "" for none
+    char zones_wanted[SIM_RUNNER_ZONES_MAX][FRAME_NAME_ROOM];
+    size_t zones_wanted_count;
+};
+
+void sim_runner_init(struct sim_runner *runner, struct sim_node *node);
+void sim_runner_deinit(struct sim_runner *runner);
+
+void sim_runner_start(struct sim_runner *runner);
+void sim_runner_kill(struct sim_runner *runner);      // also kills its jobs
+void sim_runner_break(struct sim_runner *runner);     // permanently
+void sim_runner_power_cut(struct sim_runner *runner); // also drops unsynced journal entries
+void sim_runner_network_died(struct sim_runner *runner);
+// Discards runs that are due in the future after a clock correction
+void sim_runner_forget_ahead(struct sim_runner *runner);
+void sim_runner_thaw(struct sim_runner *runner, uint64_t gap_ms);
+
+// Copy the journal of another machine, which may be running, and erase the journal.
+void sim_runner_copy(struct sim_runner *runner, const struct sim_runner *from);
+void sim_runner_erase(struct sim_runner *runner);
+
+// Takes a frame from the network process
+void sim_runner_receive(struct sim_runner *runner, const struct frame *frame);
+
+// Sets zone_file and resends the zones, as after a package update.
+void sim_runner_set_zones(struct sim_runner *runner, const char *zone_file);
+
+size_t sim_runner_live_count(const struct sim_runner *runner);
+
+// Internal functions in sim_runner_jobs.c, used by sim_runner.c.
+void sim_runner_spawn(struct sim_runner *runner, const struct frame *start,
+                      const struct definition *definition, const struct ledger_occurrence *occurrence);
+void sim_runner_signal(struct sim_runner *runner, const struct run_id *id, enum frame_signal action);
+void sim_runner_unfreeze_all(struct sim_runner *runner);
+void sim_runner_acknowledged(struct sim_runner *runner, const struct run_id *id);
+void sim_runner_kept(struct sim_runner *runner, const struct run_id *id, uint64_t bytes);
+void sim_runner_report_runs(struct sim_runner *runner); // reports all runs to a new network process
+void sim_runner_reap(struct sim_runner *runner);        // reaps runs that have exited
+void sim_runner_lose_runs(struct sim_runner *runner);   // marks all live runs as lost
+void sim_runner_forget_unsynced(struct sim_runner *runner);
+void sim_runner_send(struct sim_runner *runner, const struct frame *frame);
+// Returns the number of the last attempt of this occurrence, or 0 if there was none.
+uint16_t sim_runner_last_attempt(const struct sim_runner *runner, const struct hash *occurrence,
+                                 int64_t offset_ms);
+
+#endif

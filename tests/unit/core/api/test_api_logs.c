@@ -1,0 +1,151 @@
+// test_api_logs.c - tests fetching a run's output: run selection, ordering, deduplication and backpressure.
+#include "node/core/query/pending_answer.h"
+#include "node/core/event.h"
+#include "tests/unit/support/support_client.h"
+#include "tests/unit/support/support_core.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+#define MINUTE_MS 60000LL
+
+enum { OTHER = SUPPORT_NODE + 1, NOW = 60 };
+
+static struct support_room *const core = &support_room_fixture;
+static struct node_id other;
+
+static int set_up(void **state)
+{
+    const struct definition definition = support_definition("backup");
+    support_room_set_up(state);
+    other = support_room_add_peer(core, OTHER, NULL);
+    (void)support_room_job(core, &definition);
+    support_room_advance(core, NOW * MINUTE_MS);
+    return 0;
+}
+
+static void query_logs(const char *run)
+{
+    support_client_send(core, (struct control_request){
+                                  .kind = CONTROL_LOGS, .job = "main/backup", .run = run, .local = true});
+}
+
+static void give_run(uint8_t run, int64_t minute, uint64_t output_bytes)
+{
+    struct event_row row = {.kind = EVENT_ROW_RESULT, .signer = other};
+    row.is.result = (struct ledger_result){.occurrence = {.job = "main/backup",
+                                                          .life = 1,
+                                                          .schedule_version = 1,
+                                                          .due_ms = SUPPORT_WALL_MS + minute * MINUTE_MS},
+                                           .run = {{run}},
+                                           .attempt = 1,
+                                           .status = LEDGER_OK,
+                                           .reason = "",
+                                           .started_ms = SUPPORT_WALL_MS + minute * MINUTE_MS,
+                                           .ended_ms = SUPPORT_WALL_MS + minute * MINUTE_MS,
+                                           .output_bytes = output_bytes,
+                                           .count = 1,
+                                           .generation = 1};
+    support_client_row(core, &row, &other);
+}
+
+static void give_segment(uint8_t run, uint32_t index, struct bytes data)
+{
+    struct event_row row = {.kind = EVENT_ROW_SEGMENT, .signer = other};
+    row.is.segment = (struct ledger_segment){
+        .run = {{run}}, .index = index, .offset = index * data.size, .stream = 1, .data = data};
+    support_client_row(core, &row, &other);
+}
+
+static void newest_started_run_is_the_default(void **state)
+{
+    (void)state;
+    query_logs("");
+    give_run(1, 1, 3);
+    give_run(3, 3, 3);
+    give_run(2, 2, 3);
+    support_client_rows_done(core);
+    give_segment(2, 0, bytes_of_text("two"));
+    give_segment(3, 0, bytes_of_text("six"));
+    support_client_rows_done(core);
+    const struct support_replies *got = support_client_read(core);
+    assert_int_equal(got->count, 1);
+    assert_memory_equal(got->replies[0].is.log.data.data, "six", 3);
+    assert_int_equal(got->last.exit_status, 0);
+}
+
+static void segments_are_sorted_and_deduplicated(void **state)
+{
+    (void)state;
+    static const uint32_t arrivals[] = {2, 0, 2, 1, 0};
+    query_logs("01");
+    give_run(1, 1, 3);
+    support_client_rows_done(core);
+    for (size_t i = 0; i < COUNT_OF(arrivals); i++)
+        give_segment(1, arrivals[i], bytes_of_text("a"));
+    support_client_rows_done(core);
+    const struct support_replies *got = support_client_read(core);
+    assert_int_equal(got->count, 3);
+    for (size_t i = 0; i < got->count; i++)
+        assert_int_equal(got->replies[i].is.log.offset, i);
+}
+
+static void next_page_waits_until_the_client_has_read(void **state)
+{
+    (void)state;
+    static const uint8_t piece[ANSWER_LOGS_UNREAD_MAX / ANSWER_LOGS_PAGE];
+    query_logs("01");
+    give_run(1, 1, 2 * ANSWER_LOGS_UNREAD_MAX);
+    support_client_rows_done(core);
+    for (uint32_t i = 0; i < ANSWER_LOGS_PAGE; i++)
+        give_segment(1, i, bytes_of(piece, sizeof piece));
+    support_room_drain(core);
+    support_client_rows_done(core);
+    assert_null(support_room_next(core, EFFECT_QUERY));
+    api_drained(&core->api, SUPPORT_CLIENT + 1); // a different client
+    assert_null(support_room_next(core, EFFECT_QUERY));
+    api_drained(&core->api, SUPPORT_CLIENT);
+    assert_int_equal(support_room_next(core, EFFECT_QUERY)->is.query.from, ANSWER_LOGS_PAGE);
+}
+
+static void discarded_output_is_reported(void **state)
+{
+    (void)state;
+    query_logs("01");
+    give_run(1, 1, 1000);
+    support_client_rows_done(core);
+    support_client_rows_done(core); // no node has any segment of the output
+    assert_non_null(strstr(support_client_read(core)->last.text, "1000 bytes of output were deleted"));
+}
+
+static void missing_run_is_an_error(void **state)
+{
+    (void)state;
+    query_logs("");
+    support_client_rows_done(core);
+    const struct support_replies *got = support_client_read(core);
+    assert_int_equal(got->last.exit_status, 4);
+    assert_non_null(strstr(got->last.text, "has not run yet"));
+    query_logs("02");
+    give_run(1, 1, 3);
+    support_client_rows_done(core);
+    assert_non_null(strstr(support_client_read(core)->last.text, "no run id starts with that prefix"));
+    assert_int_equal(core->answers.count, 0);
+}
+
+#define TEST(test) cmocka_unit_test_setup_teardown(test, set_up, support_room_tear_down)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(newest_started_run_is_the_default),
+        TEST(segments_are_sorted_and_deduplicated),
+        TEST(next_page_waits_until_the_client_has_read),
+        TEST(discarded_output_is_reported),
+        TEST(missing_run_is_an_error),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,122 @@
+// test_api_watch.c - tests that live updates are rate limited and that a peer can report only its own runs.
+#include "node/core/effect.h"
+#include "proto/peer/message.h"
+#include "tests/unit/support/support_client.h"
+#include "tests/unit/support/support_core.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+
+#include <cmocka.h>
+
+static struct support_room *const core = &support_room_fixture;
+
+struct counts {
+    uint64_t runs[LEDGER_OK + 1], left_out;
+};
+
+static void count_updates(struct counts *got)
+{
+    api_watch_tick(&core->api);
+    for (const struct effect *effect; (effect = support_room_next(core, EFFECT_REPLY));) {
+        struct arena arena = {0};
+        struct control_reply reply;
+        assert_int_equal(control_reply_decode(effect->is.reply.message, &arena, &reply), 0);
+        if (reply.kind == CONTROL_REPLY_RUN)
+            got->runs[reply.is.run.status]++;
+        else
+            got->left_out += reply.is.watch.dropped_count;
+        arena_deinit(&arena);
+    }
+}
+
+static void end_run(enum ledger_status status)
+{
+    watch_result(&core->answers.watch, NULL,
+                 &(struct ledger_result){.occurrence.job = "main/backup", .status = status, .reason = ""});
+}
+
+static void flood_keeps_failures_and_counts_dropped_runs(void **state)
+{
+    (void)state;
+    struct counts got = {0};
+    end_run(LEDGER_OK);
+    assert_int_equal(core->answers.watch.update_count, 0);
+    support_client_send(core, (struct control_request){.kind = CONTROL_WATCH});
+    count_updates(&got);
+    for (int i = 1; i <= 1000; i++) {
+        end_run(i % 100 ? LEDGER_OK : LEDGER_FAILED);
+        if (i % 50 == 0)
+            support_room_advance(core, 40);
+        count_updates(&got);
+    }
+    for (int i = 0; i < 2; i++) {
+        support_room_advance(core, WATCH_DROPS_MS);
+        count_updates(&got);
+    }
+    assert_int_equal(got.runs[LEDGER_FAILED], 10);
+    assert_in_range(got.runs[LEDGER_OK], WATCH_UPDATES_PER_S - 10, WATCH_UPDATES_PER_S);
+    assert_int_equal(got.left_out, 990 - got.runs[LEDGER_OK]);
+    assert_int_equal(api_watch_deadline_ms(&core->api), UINT64_MAX);
+}
+
+static void send_updates(const struct node_id *from, struct control_reply reply, size_t times)
+{
+    struct buffer encoded = {0};
+    control_reply_encode(&reply, &encoded);
+    struct bytes note = buffer_view(&encoded);
+    while (times--)
+        api_watch_forward(&core->api, &(struct message_list){&note, 1}, from);
+    buffer_deinit(&encoded);
+}
+
+static void peer_can_report_only_its_own_runs(void **state)
+{
+    (void)state;
+    const struct node_id other = support_room_add_peer(core, SUPPORT_NODE + 1, NULL);
+    const struct control_reply run = {
+        .kind = CONTROL_REPLY_RUN, .last = true, .is.run = {.job = "main/backup", .node = "node-100"}};
+    struct counts flood = {0};
+    support_client_send(core, (struct control_request){.kind = CONTROL_WATCH});
+    count_updates(&flood);
+    send_updates(&other, run, 1);
+    send_updates(&other,
+                 (struct control_reply){.kind = CONTROL_REPLY_MEMBER, .is.member.state = CONTROL_DEAD}, 1);
+    const struct support_replies *got = support_client_read(core);
+    assert_int_equal(got->count, 1);
+    assert_false(got->is_over);
+    assert_string_equal(got->replies[0].is.run.node, "node-101");
+    assert_int_equal(core->self.rejected, 1);
+    send_updates(&other, run, 2 * WATCH_RECEIVED_PER_S);
+    count_updates(&flood);
+    assert_int_equal(flood.runs[LEDGER_OPEN], WATCH_RECEIVED_PER_S - 1);
+    assert_int_equal(flood.left_out, WATCH_RECEIVED_PER_S + 1);
+}
+
+static void records_are_pushed_to_watchers_up_to_a_limit(void **state)
+{
+    (void)state;
+    const struct node_id other = support_room_add_peer(core, SUPPORT_NODE + 1, NULL);
+    watch_lease(&core->answers.watch, &other, core->self.now_ms + WATCH_LEASE_MS);
+    for (int i = 0; i < 2 * WATCH_RECORDS_PER_S; i++) {
+        struct definition definition = support_definition((char[]){(char)('a' + i), 0});
+        struct buffer envelope = {0};
+        definition.authority_number = authority_log_get_head(&core->self.authority).number;
+        (void)support_sign_definition(&core->keys.alice, &definition, &envelope);
+        const struct bytes record = buffer_view(&envelope);
+        support_client_send(
+            core, (struct control_request){.kind = CONTROL_PUT, .records = &record, .record_count = 1});
+        buffer_deinit(&envelope);
+    }
+    assert_int_equal(support_room_count_sent(core, &other, MESSAGE_RECORDS), WATCH_RECORDS_PER_S);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        SUPPORT_ROOM_TEST(flood_keeps_failures_and_counts_dropped_runs),
+        SUPPORT_ROOM_TEST(peer_can_report_only_its_own_runs),
+        SUPPORT_ROOM_TEST(records_are_pushed_to_watchers_up_to_a_limit),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

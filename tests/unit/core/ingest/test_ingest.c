@@ -1,0 +1,249 @@
+// test_ingest.c - tests record ingest: a signed record is stored, sent to the runner, forwarded or deferred.
+#include "crdt/permission.h"
+#include "gossip/gossip.h"
+#include "proto/peer/message.h"
+#include "tests/unit/support/support_nodes.h"
+#include "tests/unit/support/support_core.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+enum { OTHER = SUPPORT_NODE + 1, NEWCOMER };
+
+static struct support_room *const core = &support_room_fixture;
+
+static int ingest(struct support_record record, enum intake_origin origin, struct intake_result *ret_note)
+{
+    int outcome = intake_record(&core->intake, buffer_view(&record.envelope), origin, ret_note);
+    support_record_deinit(&record);
+    return outcome;
+}
+
+static struct support_record definition(const char *name, uint64_t version)
+{
+    return support_define(&core->keys, &core->keys.alice, name, 1, version);
+}
+
+// --- single records ---
+
+static void accepted_record_is_stored_once(void **state)
+{
+    (void)state;
+    struct intake_result note;
+    assert_int_equal(ingest(definition("backup", 1), INTAKE_PEER, &note), 0);
+    const struct effect *effect = support_room_next(core, EFFECT_STORE);
+    assert_int_equal(effect->is.write.kind, EFFECT_WRITE_RECORD);
+    assert_memory_equal(&effect->is.write.record, &note.id.hash, HASH_SIZE);
+    assert_int_equal(effect->is.write.class, EFFECT_WRITE_MAY); // the peer also has a copy
+    assert_int_equal(note.ticket, core->self.outbox.ticket);
+    assert_int_equal(ingest(definition("backup", 1), INTAKE_PEER, &note), INTAKE_KNOWN);
+    assert_null(support_room_next(core, EFFECT_STORE));
+    assert_int_equal(note.ticket, 0);
+    assert_int_equal(ingest(definition("report", 1), INTAKE_CLIENT, &note), 0);
+    // This node has the only copy
+    assert_int_equal(support_room_next(core, EFFECT_STORE)->is.write.class, EFFECT_WRITE_MUST);
+}
+
+static void a_record_is_dropped_by_the_stamp_it_was_written_with(void **state)
+{
+    (void)state;
+    struct intake_result note;
+    assert_int_equal(ingest(definition("backup", 1), INTAKE_PEER, &note), 0);
+    const struct effect_write first = support_room_next(core, EFFECT_STORE)->is.write;
+    assert_int_not_equal(first.stamp, 0);
+    for (uint64_t version = 2; table_find_record(&core->self.table, &(struct record_id){first.record});
+         version++)
+        assert_int_equal(ingest(definition("backup", version), INTAKE_PEER, &note), 0);
+    intake_apply_changes(&core->intake);
+    size_t count = 0;
+    for (const struct effect *effect; (effect = support_room_next(core, EFFECT_STORE));) {
+        const struct effect_write *write = &effect->is.write;
+        count += write->kind == EFFECT_WRITE_RECORD_DROP && hash_equal(&write->record, &first.record) &&
+                 write->stamp == first.stamp;
+    }
+    assert_int_equal(count, 1);
+}
+
+static void record_from_disk_is_not_written_back(void **state)
+{
+    (void)state;
+    struct intake_result note;
+    assert_int_equal(ingest(definition("backup", 1), INTAKE_DISK, &note), 0);
+    assert_null(support_room_next(core, EFFECT_STORE));
+}
+
+static void edits_and_pauses_are_sent_to_the_runner_at_once(void **state)
+{
+    (void)state;
+    struct intake_result note;
+    assert_int_equal(ingest(definition("backup", 1), INTAKE_PEER, &note), 0);
+    assert_null(support_room_next_frame(core, FRAME_RECORD)); // the runner requests the first version itself
+    assert_int_equal(ingest(definition("backup", 2), INTAKE_PEER, &note), 0);
+    assert_non_null(support_room_next_frame(core, FRAME_RECORD));
+    assert_int_equal(
+        ingest(support_pause(&core->keys, &core->keys.alice, "backup", 1, 9), INTAKE_PEER, &note), 0);
+    assert_non_null(support_room_next_frame(core, FRAME_RECORD));
+}
+
+static void malformed_or_forged_record_is_counted_and_explained(void **state)
+{
+    (void)state;
+    struct intake_result note;
+    struct support_record forged = definition("backup", 1);
+    forged.envelope.data[forged.envelope.size - 1] ^= 1;
+    assert_int_equal(ingest(forged, INTAKE_PEER, &note), INTAKE_REFUSED);
+    assert_true(note.text[0]);
+    assert_int_equal(intake_record(&core->intake, bytes_of_text("nonsense"), INTAKE_PEER, &note),
+                     INTAKE_REFUSED);
+    assert_true(note.text[0]);
+    assert_int_equal(core->self.rejected, 2);
+    assert_null(support_room_next(core, EFFECT_STORE));
+}
+
+static void ledger_records_are_rejected(void **state)
+{
+    (void)state;
+    struct intake_result note;
+    struct buffer body = {0}, envelope = {0};
+    support_body(ENVELOPE_RESULT, &body);
+    envelope_sign(&core->self.signer, ENVELOPE_RESULT, buffer_view(&body), &envelope);
+    assert_int_equal(intake_record(&core->intake, buffer_view(&envelope), INTAKE_PEER, &note),
+                     INTAKE_REFUSED);
+    buffer_deinit(&envelope);
+    buffer_deinit(&body);
+}
+
+// --- records from peers ---
+
+static struct record_id receive_record(const struct node_id *from, struct support_record record)
+{
+    const struct record_id id = record.id;
+    intake_peer_record(&core->intake, from, buffer_view(&record.envelope));
+    support_record_deinit(&record);
+    return id;
+}
+
+// Returns the signed keys of a node that is still unknown here, and its node record in `ret_node`.
+static struct support_envelope keys_of_newcomer(struct support_envelope *ret_node)
+{
+    const struct envelope_signer signer = support_signer(&core->self.fleet, NEWCOMER);
+    *ret_node = support_sign_node(&core->keys.alice, NEWCOMER, NULL, 1,
+                                  authority_log_get_head(&core->self.authority).number);
+    return support_sign_keys(&signer, &ret_node->id, 1);
+}
+
+static void record_of_unknown_signer_is_deferred(void **state)
+{
+    (void)state;
+    const struct node_id other = support_room_add_peer(core, OTHER, NULL), newcomer = support_id(NEWCOMER);
+    struct support_envelope node, keys = keys_of_newcomer(&node);
+    intake_peer_record(&core->intake, &other, buffer_view(&keys.bytes));
+    assert_int_equal(core->net.sync.waiting_count, 1);
+    assert_int_equal(core->self.rejected, 0);
+    intake_peer_record(&core->intake, &other, buffer_view(&node.bytes));
+    assert_int_equal(core->net.sync.waiting_count, 0);
+    assert_true(peers_update(&core->net));
+    assert_non_null(peers_find(&core->net.peers, &newcomer)); // both records were accepted
+    support_envelope_deinit(&keys);
+    support_envelope_deinit(&node);
+}
+
+static void job_from_a_peer_takes_effect(void **state)
+{
+    (void)state;
+    const struct node_id other = support_room_add_peer(core, OTHER, NULL);
+    (void)receive_record(&other, definition("backup", 1));
+    assert_non_null(jobs_find(&core->jobs, "main/backup"));
+}
+
+static void valid_items_of_a_list_are_accepted(void **state)
+{
+    (void)state;
+    const struct node_id other = support_room_add_peer(core, OTHER, NULL);
+    struct support_record good = definition("backup", 1);
+    const struct bytes items[] = {bytes_of_text("nonsense"), buffer_view(&good.envelope)};
+    struct buffer body = {0};
+    message_list_encode(items, COUNT_OF(items), &body);
+    assert_true(intake_peer_list(&core->intake, &other, buffer_view(&body)));
+    assert_non_null(jobs_find(&core->jobs, "main/backup"));
+    assert_int_equal(core->self.rejected, 1);
+    assert_false(intake_peer_list(&core->intake, &other, bytes_of_text("nonsense")));
+    buffer_deinit(&body);
+    support_record_deinit(&good);
+}
+
+static void unknown_peer_may_only_send_identity_records(void **state)
+{
+    (void)state;
+    struct support_record job = definition("backup", 1);
+    struct support_envelope node, keys = keys_of_newcomer(&node);
+    const struct bytes items[] = {buffer_view(&job.envelope), buffer_view(&node.bytes),
+                                  buffer_view(&keys.bytes)};
+    const struct node_id newcomer = support_id(NEWCOMER);
+    struct buffer body = {0};
+    message_list_encode(items, COUNT_OF(items), &body);
+    intake_peer_introduction(&core->intake, buffer_view(&body));
+    assert_null(jobs_find(&core->jobs, "main/backup"));
+    assert_int_equal(core->self.rejected, 1);
+    (void)peers_update(&core->net);
+    assert_non_null(peers_find(&core->net.peers, &newcomer));
+    buffer_deinit(&body);
+    support_envelope_deinit(&keys);
+    support_envelope_deinit(&node);
+    support_record_deinit(&job);
+}
+
+static bool leads_to_purge(struct buffer envelope)
+{
+    struct intake_result note;
+    support_room_drain(core);
+    assert_int_equal(ingest((struct support_record){.envelope = envelope}, INTAKE_PEER, &note), 0);
+    return support_room_next(core, EFFECT_STORE)->is.write.kind == EFFECT_WRITE_PURGE;
+}
+
+// Alice moved the node into Carol's scope, but that record arrives after Carol's purge.
+static void purge_is_applied_when_it_becomes_valid(void **state)
+{
+    (void)state;
+    struct buffer grant = {0}, body = {0}, purge = {0};
+    struct scope scope = support_scope_all();
+    scope.labels = (struct labels){&(const struct label){"site", "berlin"}, 1};
+    const struct envelope_signer carol = support_signer(&core->keys.trust.fleet, SUPPORT_CAROL);
+    const struct node_record record = {.node_key = support_signer(NULL, OTHER).key,
+                                       .name = "stolen",
+                                       .labels = scope.labels,
+                                       .weight = 100,
+                                       .serial = 3,
+                                       .authority_number = 3,
+                                       .is_expelled = true,
+                                       .is_purged = true};
+    (void)support_room_add_peer(core, OTHER, NULL);
+    support_trust_entry(&core->keys.trust, support_operator(SUPPORT_CAROL, &scope), &grant);
+    assert_false(leads_to_purge(grant));
+    node_record_encode(&record, &body);
+    envelope_sign(&carol, ENVELOPE_NODE, buffer_view(&body), &purge);
+    buffer_deinit(&body);
+    assert_false(leads_to_purge(purge));
+    assert_true(leads_to_purge(support_sign_node(&core->keys.alice, OTHER, &scope.labels, 2, 3).bytes));
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        SUPPORT_ROOM_TEST(accepted_record_is_stored_once),
+        SUPPORT_ROOM_TEST(a_record_is_dropped_by_the_stamp_it_was_written_with),
+        SUPPORT_ROOM_TEST(record_from_disk_is_not_written_back),
+        SUPPORT_ROOM_TEST(edits_and_pauses_are_sent_to_the_runner_at_once),
+        SUPPORT_ROOM_TEST(malformed_or_forged_record_is_counted_and_explained),
+        SUPPORT_ROOM_TEST(ledger_records_are_rejected),
+        SUPPORT_ROOM_TEST(record_of_unknown_signer_is_deferred),
+        SUPPORT_ROOM_TEST(job_from_a_peer_takes_effect),
+        SUPPORT_ROOM_TEST(valid_items_of_a_list_are_accepted),
+        SUPPORT_ROOM_TEST(unknown_peer_may_only_send_identity_records),
+        SUPPORT_ROOM_TEST(purge_is_applied_when_it_becomes_valid),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

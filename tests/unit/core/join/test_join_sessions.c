@@ -1,0 +1,121 @@
+// test_join_sessions.c - tests the tracking of open invites, their use counts and active join sessions.
+#include "crdt/directory.h"
+#include "crdt/directory_record.h"
+#include "tests/unit/support/support_nodes.h"
+#include "tests/unit/support/support_core.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+enum { GUEST = SUPPORT_NODE + 1, EXPIRES_MS = 60000 };
+
+static struct support_room *const core = &support_room_fixture;
+
+static struct record_id add(struct support_envelope record)
+{
+    const struct record_id id = record.id;
+    assert_int_equal(directory_add(&core->self.directory, &core->self.authority, buffer_view(&record.bytes)),
+                     0);
+    support_envelope_deinit(&record);
+    return id;
+}
+
+static struct record_id invite(uint8_t token, uint32_t uses)
+{
+    const struct invite invite = {.token_key = {{token}},
+                                  .redeemer = core->self.id,
+                                  .uses = uses,
+                                  .expires_ms = SUPPORT_WALL_MS + EXPIRES_MS,
+                                  .name_pattern = "*",
+                                  .authority_number = authority_log_get_head(&core->self.authority).number};
+    return add(support_sign_invite(&core->keys.alice, &invite));
+}
+
+static void admit(const struct record_id *by, uint32_t use, uint8_t guest)
+{
+    struct admission admission = {.invite = by->hash,
+                                  .use = use,
+                                  .node_key = support_signer(&core->self.fleet, guest).key,
+                                  .salt = {guest},
+                                  .weight = 100};
+    snprintf(admission.name, sizeof admission.name, "guest-%u", guest);
+    (void)add(support_sign_admission(&core->self.signer, &admission));
+}
+
+static size_t count_open(void)
+{
+    size_t count = 0;
+    for (const struct directory_record *open = NULL; (open = door_guests_next_open(&core->net, open));)
+        count++;
+    return count;
+}
+
+static void invite_is_open_while_uses_remain(void **state)
+{
+    (void)state;
+    const struct record_id id = invite(1, 2);
+    assert_int_equal(count_open(), 1);
+    admit(&id, 0, GUEST);
+    assert_int_equal(count_open(), 1);
+    admit(&id, 1, GUEST + 1);
+    assert_int_equal(count_open(), 0);
+}
+
+static void returning_node_finds_its_own_admission(void **state)
+{
+    (void)state;
+    const struct record_id id = invite(1, 5), another = invite(2, 5);
+    const struct public_key guest = support_signer(&core->self.fleet, GUEST).key,
+                            stranger = support_signer(&core->self.fleet, GUEST + 1).key;
+    admit(&id, 0, GUEST);
+    struct invite_uses uses = door_guests_count_uses(&core->net, &id, &guest);
+    assert_int_equal(uses.next, 1);
+    assert_non_null(uses.own);
+    uses = door_guests_count_uses(&core->net, &id, &stranger);
+    assert_int_equal(uses.next, 1);
+    assert_null(uses.own);
+    assert_non_null(uses.last);
+    assert_int_equal(door_guests_count_uses(&core->net, &another, &guest).next, 0);
+}
+
+static void expired_or_revoked_invite_is_not_open(void **state)
+{
+    (void)state;
+    const struct record_id first = invite(1, 1);
+    (void)invite(2, 1);
+    const struct directory_record *record = directory_find_record(&core->self.directory, &first);
+    assert_null(door_guests_find_revocation(&core->net, &record->body.invite));
+    (void)invite(1, 0);
+    assert_non_null(door_guests_find_revocation(&core->net, &record->body.invite));
+    assert_int_equal(count_open(), 1);
+    support_room_advance(core, EXPIRES_MS);
+    assert_int_equal(count_open(), 0);
+}
+
+static void session_is_found_by_link_until_closed(void **state)
+{
+    (void)state;
+    for (uint64_t link = 1; link <= 3; link++)
+        door_guests_add(&core->net, &(struct join_session){.link = link, .ticket = 10 * link});
+    door_guests_remove(&core->net, 1);
+    door_guests_remove(&core->net, 9); // an unknown link is ignored
+    assert_null(door_guests_find(&core->net, 1));
+    assert_int_equal(door_guests_find(&core->net, 2)->ticket, 20);
+    assert_int_equal(door_guests_find(&core->net, 3)->ticket, 30);
+    assert_int_equal(core->net.joins.count, 2);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        SUPPORT_ROOM_TEST(invite_is_open_while_uses_remain),
+        SUPPORT_ROOM_TEST(returning_node_finds_its_own_admission),
+        SUPPORT_ROOM_TEST(expired_or_revoked_invite_is_not_open),
+        SUPPORT_ROOM_TEST(session_is_found_by_link_until_closed),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

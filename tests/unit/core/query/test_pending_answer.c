@@ -1,0 +1,178 @@
+// test_pending_answer.c - tests pending client requests: which client gets each reply, and when a request ends.
+#include "node/core/query/pending_answer.h"
+#include "proto/base/arena.h"
+#include "tests/unit/support/support_core.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+enum { ANNA = 1, BERT };
+
+static struct support_room *const core = &support_room_fixture;
+static const struct control_request request = {.kind = CONTROL_RUNS, .job = "main/backup", .run = ""};
+
+static struct answer *new_answer(uint64_t client, uint64_t query)
+{
+    struct answer *answer = answer_new(&core->answers, client, &request);
+    answer->query = query;
+    return answer;
+}
+
+static void assert_final_reply(uint64_t client, uint32_t exit_status, size_t unreachable_count)
+{
+    struct control_reply reply;
+    struct arena arena = {0};
+    const struct effect *effect = support_room_next(core, EFFECT_REPLY);
+    assert_non_null(effect);
+    assert_int_equal(effect->is.reply.client, client);
+    assert_true(effect->is.reply.last);
+    assert_int_equal(control_reply_decode(effect->is.reply.message, &arena, &reply), 0);
+    assert_int_equal(reply.exit_status, exit_status);
+    assert_int_equal(reply.unreachable_count, unreachable_count);
+    assert_int_equal(reply.complete, !unreachable_count);
+    arena_deinit(&arena);
+}
+
+static void unreachable_nodes_make_answer_incomplete(void **state)
+{
+    (void)state;
+    struct answer *answer = new_answer(ANNA, 1);
+    answer_unreachable(answer, "nas");
+    answer_unreachable(answer, "nas"); // a repeated node is counted once
+    answer_unreachable(answer, "laptop");
+    answer_finish(&core->answers, answer, 0);
+    assert_final_reply(ANNA, 5, 2);
+    answer = new_answer(ANNA, 1);
+    answer_unreachable(answer, "nas");
+    answer_finish(&core->answers, answer, 1); // an error status overrides "incomplete"
+    assert_final_reply(ANNA, 1, 1);
+    answer_finish(&core->answers, new_answer(ANNA, 1), 0);
+    assert_final_reply(ANNA, 0, 0);
+    assert_int_equal(core->answers.count, 0);
+}
+
+static void disconnect_drops_only_that_clients_requests(void **state)
+{
+    (void)state;
+    struct ask_peer peers[] = {{.query = 1}, {.query = 2}, {.query = 3}};
+    (void)new_answer(ANNA, 1);
+    const struct answer *stays = new_answer(BERT, 2);
+    (void)new_answer(ANNA, 3);
+    core->answers.peers = base_copy(peers, sizeof peers);
+    core->answers.peer_count = core->answers.peer_capacity = COUNT_OF(peers);
+    answer_client_gone(&core->answers, ANNA);
+    assert_int_equal(core->answers.count, 1);
+    assert_ptr_equal(answer_find(&core->answers, 2), stays);
+    assert_null(answer_find(&core->answers, 1));
+    assert_int_equal(core->answers.peer_count, 1); // the client's peer queries are dropped too
+    assert_int_equal(core->answers.peers[0].query, 2);
+}
+
+static void answer_is_late_after_deadline_or_if_unknown(void **state)
+{
+    (void)state;
+    new_answer(ANNA, 1)->deadline_ms = core->self.now_ms + ASK_TIMEOUT_MS;
+    assert_false(answer_is_late(&core->answers, 1));
+    assert_true(answer_is_late(&core->answers, 2));
+    support_room_advance(core, ASK_TIMEOUT_MS);
+    assert_true(answer_is_late(&core->answers, 1));
+}
+
+static void finished_manual_run_wakes_its_waiter(void **state)
+{
+    (void)state;
+    const struct hash order = {{1}}, other = {{2}}, none = {{0}};
+    struct answer *answer = new_answer(ANNA, 0), *follower = new_answer(BERT, 0);
+    answer->stage = ANSWER_WAITING;
+    answer->cause = order;
+    answer->poll_ms = follower->poll_ms = core->self.now_ms + 500;
+    answer_cause_settled(&core->answers, &other);
+    answer_cause_settled(&core->answers, &none);
+    assert_int_equal(answer->poll_ms, core->self.now_ms + 500);
+    answer_cause_settled(&core->answers, &order);
+    assert_int_equal(answer->poll_ms, core->self.now_ms);
+    assert_int_equal(follower->poll_ms, core->self.now_ms + 500);
+}
+
+static struct ledger_segment segment_of(const struct run_id *run, uint32_t index, struct bytes data)
+{
+    return (struct ledger_segment){.run = *run, .index = index, .stream = 1, .data = data};
+}
+
+static size_t count_replies(void)
+{
+    size_t count = 0;
+    while (support_room_next(core, EFFECT_REPLY))
+        count++;
+    return count;
+}
+
+static void log_segments_are_sorted_and_deduplicated(void **state)
+{
+    (void)state;
+    static const uint32_t indexes[] = {2, 4, 3, 2, 1, 4, 3};
+    struct answer *answer = new_answer(ANNA, 1);
+    answer->next_segment = 2; // segments 0 and 1 were already sent
+    for (size_t i = 0; i < COUNT_OF(indexes); i++) {
+        const struct event_row row = {.kind = EVENT_ROW_SEGMENT,
+                                      .is.segment = segment_of(&answer->run, indexes[i], bytes_of_text("x"))};
+        answer_logs_row(answer, &row);
+    }
+    for (size_t i = 0; i < answer->segment_count; i++)
+        assert_int_equal(answer->segments[i].index, i + 2);
+    answer_reply_page(&core->answers, answer);
+    assert_int_equal(count_replies(), 3);
+    assert_int_equal(answer->next_segment, 5);
+}
+
+static void slow_reader_gets_backpressure_without_loss(void **state)
+{
+    (void)state;
+    static uint8_t data[LIMIT_LOG_SEGMENT_SIZE_MAX];
+    const struct run_id run = {{7}}, other = {{8}};
+    struct answer *answer = new_answer(ANNA, 1);
+    answer->stage = ANSWER_FOLLOWING;
+    answer->run = run;
+    answer->follow = true;
+    uint32_t sent = 0;
+    for (; !answer->is_behind; sent++) {
+        const struct ledger_segment segment = segment_of(&run, sent, bytes_of(data, sizeof data));
+        answer_log_grew(&core->answers, &segment, 1);
+    }
+    assert_int_equal(count_replies(), sent - 1); // the last segment is left in the store
+    assert_int_equal(answer->next_segment, sent - 1);
+    answer_run_ended(&core->answers, &other);
+    assert_true(answer->follow);
+    answer_run_ended(&core->answers, &run);
+    assert_int_equal(core->answers.count, 1); // the request stays open until the stored segment is read
+    assert_false(answer->follow);
+}
+
+static void following_a_log_ends_with_the_run(void **state)
+{
+    (void)state;
+    const struct run_id run = {{7}};
+    struct answer *answer = new_answer(ANNA, 1);
+    answer->stage = ANSWER_FOLLOWING;
+    answer->run = run;
+    answer_run_ended(&core->answers, &run);
+    assert_final_reply(ANNA, 0, 0);
+    assert_int_equal(core->answers.count, 0);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        SUPPORT_ROOM_TEST(unreachable_nodes_make_answer_incomplete),
+        SUPPORT_ROOM_TEST(disconnect_drops_only_that_clients_requests),
+        SUPPORT_ROOM_TEST(answer_is_late_after_deadline_or_if_unknown),
+        SUPPORT_ROOM_TEST(finished_manual_run_wakes_its_waiter),
+        SUPPORT_ROOM_TEST(log_segments_are_sorted_and_deduplicated),
+        SUPPORT_ROOM_TEST(slow_reader_gets_backpressure_without_loss),
+        SUPPORT_ROOM_TEST(following_a_log_ends_with_the_run),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

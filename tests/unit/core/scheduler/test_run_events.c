@@ -1,0 +1,305 @@
+// test_run_events.c - tests how the core handles the runner's reports about runs.
+#include "node/ledger/retry.h"
+#include "node/core/scheduler/run_events.h"
+#include "tests/unit/support/support_core.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+#define MINUTE_MS 60000LL
+
+static struct support_room *const core = &support_room_fixture;
+static const struct definition_trigger every_minute = {
+    .kind = DEFINITION_EVERY, .period_ms = MINUTE_MS, .anchor_ms = SUPPORT_WALL_MS};
+static struct job *job;
+
+// Defines the job, dispatches its due time at minute 1 and returns the run.
+static struct run *start(struct definition definition)
+{
+    definition.triggers = &every_minute;
+    job = support_room_job(core, &definition);
+    support_room_advance(core, MINUTE_MS);
+    schedule_wake(&core->schedule, job);
+    dispatch_run(&core->schedule);
+    assert_int_equal(core->runs.count, 1);
+    support_room_drain(core);
+    return core->runs.items[0];
+}
+
+static void report(const struct run *run, struct frame frame)
+{
+    frame.run = run->id;
+    frame.start = run->start;
+    run_events_frame(&core->schedule, &frame);
+}
+
+static void close_output(const struct run *run)
+{
+    const struct event_output output = {.run = run->id, .stream = 1, .end = true};
+    run_events_output(&core->schedule, &output);
+}
+
+static const struct ledger_result *result(void)
+{
+    assert_int_equal(core->ledger.writer.result_count, 1);
+    return &core->ledger.writer.results[0];
+}
+
+static void result_waits_for_the_end_of_output(void **state)
+{
+    (void)state;
+    struct run *run = start(support_definition("backup"));
+    report(run, (struct frame){.kind = FRAME_STARTED, .started_ms = core->self.wall_ms});
+    report(run, (struct frame){.kind = FRAME_ENDED, .status = LEDGER_FAILED, .exit_code = 3});
+    assert_int_equal(core->ledger.writer.result_count, 0);
+    const struct event_output last = {.run = run->id, .stream = 2, .data = bytes_of_text("no space")};
+    run_events_output(&core->schedule, &last);
+    const struct run ended = *run;
+    close_output(run);
+    assert_int_equal(result()->status, LEDGER_FAILED);
+    assert_int_equal(result()->exit_code, 3);
+    assert_int_equal(result()->output_bytes, 8);
+    assert_int_equal(job->run_count, 0);
+    // A duplicate report
+    report(&ended, (struct frame){.kind = FRAME_ENDED, .status = LEDGER_FAILED, .exit_code = 3});
+    assert_int_equal(result()->status, LEDGER_FAILED);
+    assert_int_equal(core->runs.count, 0);
+    assert_null(support_room_next_frame(core, FRAME_ENDED_ACK)); // the result is not durable yet
+}
+
+static void cancelled_run_is_not_a_failure(void **state)
+{
+    (void)state;
+    struct run *run = start(support_definition("backup"));
+    report(run, (struct frame){.kind = FRAME_STARTED, .started_ms = core->self.wall_ms});
+    (void)runs_cancel(&core->runs, "main/backup", NULL);
+    close_output(run);
+    report(run, (struct frame){.kind = FRAME_ENDED, .status = LEDGER_FAILED, .signal = 15});
+    assert_int_equal(result()->status, LEDGER_CANCELLED);
+}
+
+static void a_denial_is_a_result_with_its_reason(void **state)
+{
+    (void)state;
+    struct run *run = start(support_definition("backup"));
+    report(run, (struct frame){.kind = FRAME_DENIED, .rule = 4, .reason = "no such user"});
+    assert_int_equal(result()->status, LEDGER_DENIED);
+    assert_string_equal(result()->reason, "no such user");
+    assert_int_equal(result()->exit_code, -1);
+}
+
+// Regression test for seed 1250009042.
+static void start_denied_after_its_window_is_missed(void **state)
+{
+    (void)state;
+    struct run *run = start(support_definition("backup"));
+    support_room_advance(core, MINUTE_MS + 1);
+    report(run, (struct frame){.kind = FRAME_DENIED, .rule = 4, .reason = "beyond its window"});
+    assert_int_equal(core->ledger.writer.result_count, 0);
+    assert_int_equal(job->attempts.items[0].status, LEDGER_MISSED);
+}
+
+static void waiting_runner_is_resumed_and_the_start_resent(void **state)
+{
+    (void)state;
+    struct run *run = start(support_definition("backup"));
+    report(run, (struct frame){.kind = FRAME_DENIED, .rule = 0});
+    assert_int_equal(core->ledger.writer.result_count, 0);
+    support_room_advance(core, 10000);
+    run_events_tick(&core->schedule);
+    assert_non_null(support_room_next_frame(core, FRAME_RESUME));
+    assert_memory_equal(&support_room_next_frame(core, FRAME_START)->run, &run->id, sizeof run->id);
+}
+
+static void unanswered_start_of_paused_job_is_not_resent(void **state)
+{
+    (void)state;
+    (void)start(support_definition("backup"));
+    job->suspension = base_alloc(1, sizeof *job->suspension);
+    *job->suspension = (struct jobs_stall){.status = LEDGER_SKIPPED, .reason = "paused by ann"};
+    support_room_advance(core, 30000);
+    run_events_tick(&core->schedule);
+    assert_null(support_room_next_frame(core, FRAME_START));
+    assert_int_equal(result()->status, LEDGER_SKIPPED);
+    assert_string_equal(result()->reason, "paused by ann");
+    assert_int_equal(core->runs.count, 0);
+}
+
+static void unanswered_start_is_reported_lost_after_takeover(void **state)
+{
+    (void)state;
+    (void)start(support_definition("backup"));
+    job->tenure.role = TENURE_NOT_MINE;
+    support_room_advance(core, 30000);
+    run_events_tick(&core->schedule);
+    assert_int_equal(result()->status, LEDGER_LOST);
+    assert_int_equal(core->runs.count, 0);
+    assert_int_equal(job->run_count, 0);
+}
+
+static void unstarted_run_does_not_trip_the_poison_job_guard(void **state)
+{
+    unanswered_start_is_reported_lost_after_takeover(state);
+    const struct node_id other = {{7}};
+    struct retry_crashes ended = {0};
+    struct known there = {0};
+    struct ledger_result died = *result();
+    died.run.b[0] ^= 1;
+    died.attempt = 2;
+    died.started_ms = died.ended_ms;
+    known_result(&there, result(), &core->self.id);
+    known_result(&there, &died, &other);
+    assert_false(retry_is_poison_job(&there, 0, &ended));
+    // The local table must agree, in case this node owns the job again
+    known_result(&job->attempts, &died, &other);
+    assert_false(retry_is_poison_job(&job->attempts, 0, &ended));
+    known_deinit(&there);
+}
+
+static void a_failed_run_is_followed_by_its_retry(void **state)
+{
+    (void)state;
+    struct definition definition = support_definition("backup");
+    definition.retry_times = 1;
+    struct run *run = start(definition);
+    report(run, (struct frame){.kind = FRAME_STARTED, .started_ms = core->self.wall_ms});
+    close_output(run);
+    report(run, (struct frame){.kind = FRAME_ENDED, .status = LEDGER_FAILED, .exit_code = 1});
+    dispatch_run(&core->schedule);
+    const struct frame *again = support_room_next_frame(core, FRAME_START);
+    assert_int_equal(again->start.attempt, 2);
+    assert_int_equal(again->start.cause, FRAME_RETRY);
+}
+
+static void output_of_unknown_run_is_released(void **state)
+{
+    (void)state;
+    const struct event_output output = {
+        .run = {{1}}, .stream = 2, .position = 10, .data = bytes_of_text("hello")};
+    run_events_output(&core->schedule, &output);
+    assert_int_equal(support_room_next_frame(core, FRAME_SAVED)->consumed[1], 15);
+}
+
+// --- runs started before this network process ---
+
+// Returns the RUNNING frame that a restarted network process receives for a previously claimed due time.
+static struct frame running(const struct job *of)
+{
+    const struct known_key key =
+        schedule_key(&core->schedule, of, &of->triggers[0], SUPPORT_WALL_MS + MINUTE_MS);
+    return (struct frame){.kind = FRAME_RUNNING,
+                          .run = schedule_claim_of(&core->schedule, of, &key, 1).run,
+                          .start = {.definition = of->spec.definition_id, .due_ms = key.due_ms, .attempt = 1},
+                          .started_ms = SUPPORT_WALL_MS + MINUTE_MS};
+}
+
+static void run_is_adopted_after_network_process_restart(void **state)
+{
+    (void)state;
+    struct definition definition = support_definition("backup");
+    definition.triggers = &every_minute;
+    job = support_room_job(core, &definition);
+    const struct frame frame = running(job);
+    support_room_advance(core, 2 * MINUTE_MS);
+    run_events_frame(&core->schedule, &frame);
+    run_events_frame(&core->schedule, &frame);
+    assert_int_equal(core->runs.count, 1);
+    assert_int_equal(job->run_count, 1);
+    assert_int_equal(job->attempts.count, 1); // prevents this node from claiming the due time again
+    assert_non_null(support_room_next(core, EFFECT_QUERY)); // queries the output stored so far
+}
+
+// The decoy job has an attempt with the same run id, which a search through all jobs would find first.
+static void adoption_searches_only_the_job_of_the_reported_definition(void **state)
+{
+    (void)state;
+    struct definition definition = support_definition("archive");
+    struct job *decoy = support_room_job(core, &definition);
+    definition = support_definition("backup");
+    job = support_room_job(core, &definition);
+    struct frame frame = running(job);
+    frame.run = support_room_claim(core, decoy, frame.start.due_ms, &core->self.id).run;
+    support_room_advance(core, 2 * MINUTE_MS);
+    run_events_frame(&core->schedule, &frame);
+    assert_int_equal(decoy->run_count, 0);
+    assert_int_equal(job->run_count, 1);
+}
+
+static void a_run_with_an_unknown_definition_is_adopted_by_its_claim(void **state)
+{
+    (void)state;
+    struct definition definition = support_definition("backup");
+    job = support_room_job(core, &definition);
+    struct frame frame = running(job);
+    frame.run = support_room_claim(core, job, frame.start.due_ms, &core->self.id).run;
+    frame.start.definition.b[0] ^= 1;
+    run_events_frame(&core->schedule, &frame);
+    assert_int_equal(job->run_count, 1);
+}
+
+static void a_run_of_a_job_that_is_not_known_yet_waits_for_it(void **state)
+{
+    (void)state;
+    struct definition definition = support_definition("backup");
+    struct frame frame = running(support_room_job(core, &definition));
+    const struct hash id = frame.start.definition;
+    frame.start.definition.b[0] ^= 1;
+    frame.kind = FRAME_ENDED;
+    run_events_frame(&core->schedule, &frame);
+    run_events_frame(&core->schedule, &frame); // the runner repeats the report
+    assert_int_equal(core->schedule.strays.count, 1);
+    assert_null(support_room_next_frame(core, FRAME_ENDED_ACK));
+    core->schedule.strays.items[0].start.definition = id; // simulate the definition arriving from a peer
+    strays_on_job(&core->schedule, jobs_find(&core->jobs, "main/backup"));
+    assert_int_equal(core->runs.count, 1);
+    assert_int_equal(core->schedule.strays.count, 0);
+}
+
+static void orphan_of_unknown_job_is_dropped_after_a_timeout(void **state)
+{
+    (void)state;
+    const struct frame frame = {.kind = FRAME_ENDED, .run = {{1}}, .start.definition = {{1}}};
+    support_room_advance(core, STRAYS_WAIT_MS);
+    run_events_frame(&core->schedule, &frame);
+    assert_non_null(support_room_next_frame(core, FRAME_ENDED_ACK));
+    assert_int_equal(core->schedule.strays.count, 0);
+}
+
+// Regression test for seed 1120005580. While the core checks a clock jump with its peers it keeps using the
+// old time, but the runner uses the new time.
+static void calendar_start_is_not_resent_during_a_clock_jump(void **state)
+{
+    (void)state;
+    (void)start(support_definition("backup"));
+    job->spec.needs_clock = true;
+    support_room_advance(core, 10000);
+    core->self.clock.correction_ms = 3600000;
+    run_events_tick(&core->schedule);
+    assert_null(support_room_next_frame(core, FRAME_START));
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        SUPPORT_ROOM_TEST(result_waits_for_the_end_of_output),
+        SUPPORT_ROOM_TEST(cancelled_run_is_not_a_failure),
+        SUPPORT_ROOM_TEST(a_denial_is_a_result_with_its_reason),
+        SUPPORT_ROOM_TEST(start_denied_after_its_window_is_missed),
+        SUPPORT_ROOM_TEST(waiting_runner_is_resumed_and_the_start_resent),
+        SUPPORT_ROOM_TEST(unanswered_start_of_paused_job_is_not_resent),
+        SUPPORT_ROOM_TEST(unanswered_start_is_reported_lost_after_takeover),
+        SUPPORT_ROOM_TEST(unstarted_run_does_not_trip_the_poison_job_guard),
+        SUPPORT_ROOM_TEST(a_failed_run_is_followed_by_its_retry),
+        SUPPORT_ROOM_TEST(output_of_unknown_run_is_released),
+        SUPPORT_ROOM_TEST(run_is_adopted_after_network_process_restart),
+        SUPPORT_ROOM_TEST(adoption_searches_only_the_job_of_the_reported_definition),
+        SUPPORT_ROOM_TEST(a_run_with_an_unknown_definition_is_adopted_by_its_claim),
+        SUPPORT_ROOM_TEST(a_run_of_a_job_that_is_not_known_yet_waits_for_it),
+        SUPPORT_ROOM_TEST(orphan_of_unknown_job_is_dropped_after_a_timeout),
+        SUPPORT_ROOM_TEST(calendar_start_is_not_resent_during_a_clock_jump),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,132 @@
+// test_connection_limit.c - tests that no peer can lock out others by opening many connections.
+#include "node/core/transport/connection_limit.h"
+#include "tests/unit/support/support_core.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+enum { OTHER = SUPPORT_NODE + 1 };
+
+static struct support_room *const core = &support_room_fixture;
+static uint64_t last_id;
+
+static struct link *accept_from(struct address peer)
+{
+    struct link *link = links_add(&core->net, last_id += 2, false);
+    link->peer = peer;
+    connection_limit_accepted(&core->net, link);
+    return link;
+}
+
+static struct address ip4(uint8_t network, uint8_t host)
+{
+    return (struct address){.ip = {10, 0, network, host}, .ip_size = 4, .port = 1000};
+}
+
+static struct address ip6(uint8_t network, uint8_t host)
+{
+    return (struct address){.ip = {0x20, 1, [7] = network, [15] = host}, .ip_size = 16, .port = 1000};
+}
+
+static struct link *authenticate(const struct node_id *node)
+{
+    struct link *link = links_add(&core->net, last_id += 2, false);
+    link->is_open = true;
+    link->node = *node;
+    support_room_advance(core, 1);
+    link->used_ms = core->self.now_ms;
+    connection_limit_proved(&core->net, link);
+    return link;
+}
+
+static void per_source_limit_evicts_the_oldest(void **state)
+{
+    (void)state;
+    const uint64_t other = accept_from(ip4(2, 1))->id, first = accept_from(ip4(1, 1))->id;
+    for (int i = 1; i < CONNECTION_LIMIT_UNPROVED_OF_SOURCE; i++)
+        (void)accept_from(ip4(1, 1));
+    assert_non_null(links_find(&core->net, first));
+    const uint64_t newest = accept_from(ip4(1, 1))->id;
+    assert_null(links_find(&core->net, first));
+    assert_non_null(links_find(&core->net, newest));
+    assert_non_null(links_find(&core->net, other));
+    assert_int_equal(support_room_next(core, EFFECT_STREAM_CLOSE)->is.stream.stream, first);
+}
+
+static void ipv6_network_counts_as_one_source(void **state)
+{
+    (void)state;
+    for (int i = 0; i < 2 * CONNECTION_LIMIT_UNPROVED_OF_SOURCE; i++)
+        (void)accept_from(ip6(1, (uint8_t)i));
+    assert_int_equal(core->net.links.count, CONNECTION_LIMIT_UNPROVED_OF_SOURCE);
+    (void)accept_from(ip6(2, 1));
+    assert_int_equal(core->net.links.count, CONNECTION_LIMIT_UNPROVED_OF_SOURCE + 1);
+}
+
+static void unknown_addresses_are_evicted_first(void **state)
+{
+    (void)state;
+    (void)support_room_add_peer(core, OTHER, NULL);
+    const struct address member = {.ip = {192, 0, 2, OTHER}, .ip_size = 4, .port = 4711};
+    const uint64_t first = accept_from(member)->id;
+    for (int i = 0; i < 3 * CONNECTION_LIMIT_UNPROVED; i++)
+        (void)accept_from(ip4((uint8_t)i, 1));
+    assert_int_equal(core->net.links.count, CONNECTION_LIMIT_UNPROVED);
+    assert_non_null(links_find(&core->net, first));
+}
+
+static void outgoing_connections_are_not_counted(void **state)
+{
+    (void)state;
+    for (uint64_t i = 0; i < 2 * CONNECTION_LIMIT_UNPROVED; i++)
+        (void)links_add(&core->net, 2 * i + 1, true);
+    const uint64_t id = accept_from(ip4(1, 1))->id;
+    assert_non_null(links_find(&core->net, id));
+    assert_int_equal(core->net.links.count, 2 * CONNECTION_LIMIT_UNPROVED + 1);
+}
+
+static void per_node_limit_evicts_least_recently_used(void **state)
+{
+    (void)state;
+    const struct node_id node = {{1}}, other = {{2}};
+    const uint64_t of_other = authenticate(&other)->id;
+    struct link *first = authenticate(&node);
+    const uint64_t second = authenticate(&node)->id;
+    for (int i = 2; i < CONNECTION_LIMIT_OF_NODE; i++)
+        (void)authenticate(&node);
+    first->used_ms = core->self.now_ms + 1;
+    const uint64_t first_id = first->id;
+    (void)authenticate(&node);
+    assert_null(links_find(&core->net, second));
+    assert_non_null(links_find(&core->net, first_id));
+    assert_non_null(links_find(&core->net, of_other));
+}
+
+static void authenticated_limit_evicts_the_idlest(void **state)
+{
+    (void)state;
+    struct node_id node = {{0}};
+    const uint64_t idlest = authenticate(&node)->id;
+    for (uint8_t i = 1; i <= CONNECTION_LIMIT_PROVED; i++) {
+        node.b[0] = i;
+        (void)authenticate(&node);
+    }
+    assert_int_equal(core->net.links.count, CONNECTION_LIMIT_PROVED);
+    assert_null(links_find(&core->net, idlest));
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        SUPPORT_ROOM_TEST(per_source_limit_evicts_the_oldest),
+        SUPPORT_ROOM_TEST(ipv6_network_counts_as_one_source),
+        SUPPORT_ROOM_TEST(unknown_addresses_are_evicted_first),
+        SUPPORT_ROOM_TEST(outgoing_connections_are_not_counted),
+        SUPPORT_ROOM_TEST(per_node_limit_evicts_least_recently_used),
+        SUPPORT_ROOM_TEST(authenticated_limit_evicts_the_idlest),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,213 @@
+// test_job_completions.c - tests the set of upstream results that is kept for downstream jobs.
+#include "node/core/triggers/sources/job_completions.h"
+#include "proto/reason/reason.h"
+#include "tests/unit/support/support_core.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+#define MINUTE_MS 60000LL
+#define HOUR_MS   (60 * MINUTE_MS)
+
+enum { OTHER = SUPPORT_NODE + 1 };
+
+static struct support_room *const core = &support_room_fixture;
+
+static struct job *add_job(const char *name)
+{
+    const struct definition definition = support_definition(name);
+    return support_room_job(core, &definition);
+}
+
+// Adds the job `name`, which is triggered when a job matching `after` ends with `outcome`.
+static struct job *add_downstream(const char *name, const char *after, enum definition_outcome outcome)
+{
+    const struct definition_trigger trigger = {
+        .kind = DEFINITION_AFTER, .jobs = &after, .job_count = 1, .outcome = outcome};
+    struct definition definition = support_definition(name);
+    definition.triggers = &trigger;
+    struct job *job = support_room_job(core, &definition);
+    job->spec.has_dependencies = true;
+    job->spec.is_hook = upstream_is_hook(&definition);
+    core->causes.completions.is_stale = true;
+    return job;
+}
+
+static void on_result(void *causes, const struct event_row *row)
+{
+    ends_add(causes, row);
+}
+
+// Records a result, ending now, for an attempt of `job` at the due time of `minute`.
+static void add_result(const char *job, int64_t minute, uint32_t attempt, enum ledger_status status)
+{
+    struct ledger_result result = {
+        .occurrence = {.life = 1, .schedule_version = 1, .due_ms = SUPPORT_WALL_MS + minute * MINUTE_MS},
+        .run = {{(uint8_t)minute, (uint8_t)attempt}},
+        .attempt = attempt,
+        .status = status,
+        .reason = "",
+        .started_ms = core->self.wall_ms,
+        .ended_ms = core->self.wall_ms,
+        .count = 1,
+        .generation = 1,
+    };
+    strcpy(result.occurrence.job, job);
+    support_room_read(core, SUPPORT_NODE, &result, on_result, &core->causes);
+}
+
+static size_t count_seen(const struct job *job)
+{
+    struct ends_view view;
+    ends_view_init(&view, &core->causes, job);
+    ends_view_deinit(&view);
+    return view.count;
+}
+
+static void only_results_with_dependents_are_kept_once(void **state)
+{
+    (void)state;
+    (void)add_job("backup");
+    const struct job *report = add_downstream("report", "main/backup", DEFINITION_OUTCOME_OK);
+    add_result("main/other", 1, 1, LEDGER_OK);
+    add_result("main/backup", 1, 1, LEDGER_FAILED);
+    add_result("main/report", 1, 1, LEDGER_OK); // no job depends on report
+    assert_int_equal(core->causes.completions.count, 0);
+    assert_false(ends_has_pending(&core->causes));
+    add_result("main/backup", 2, 1, LEDGER_OK);
+    add_result("main/backup", 2, 1, LEDGER_OK); // the same result from another source
+    assert_int_equal(core->causes.completions.count, 1);
+    assert_true(ends_has_pending(&core->causes));
+    assert_int_equal(count_seen(report), 1);
+}
+
+static void failure_with_pending_retry_is_not_final(void **state)
+{
+    (void)state;
+    struct definition definition = support_definition("backup");
+    definition.retry_times = 1;
+    (void)support_room_job(core, &definition);
+    const struct job *alert = add_downstream("alert", "main/backup", DEFINITION_OUTCOME_NOT_OK);
+    add_result("main/backup", 1, 1, LEDGER_FAILED);
+    assert_int_equal(count_seen(alert), 0);
+    add_result("main/backup", 1, 2, LEDGER_FAILED);
+    assert_int_equal(count_seen(alert), 1);
+}
+
+static void hooks_do_not_trigger_hooks(void **state)
+{
+    (void)state;
+    (void)add_job("backup");
+    const struct job *alert = add_downstream("alert", "*", DEFINITION_OUTCOME_ANY);
+    const struct job *page = add_downstream("page", "*", DEFINITION_OUTCOME_ANY);
+    const struct job *named = add_downstream("named", "main/page", DEFINITION_OUTCOME_ANY);
+    add_result("main/page", 1, 1, LEDGER_FAILED);
+    assert_int_equal(count_seen(alert), 0);
+    assert_int_equal(count_seen(named), 1);
+    add_result("main/backup", 1, 1, LEDGER_FAILED);
+    assert_int_equal(count_seen(alert), 1);
+    assert_int_equal(count_seen(page), 1);
+}
+
+static void latest_result_of_a_job_is_kept_past_a_day(void **state)
+{
+    (void)state;
+    (void)add_job("backup");
+    (void)add_downstream("report", "main/*", DEFINITION_OUTCOME_ANY);
+    add_result("main/backup", 1, 1, LEDGER_OK);
+    support_room_advance(core, HOUR_MS);
+    add_result("main/backup", 2, 1, LEDGER_OK);
+    support_room_advance(core, 26 * HOUR_MS);
+    add_result("main/sync", 3, 1, LEDGER_OK); // adding a result prunes old ones
+    assert_int_equal(core->causes.completions.count, 2);
+    assert_int_equal(core->causes.completions.items[0]->occurrence.due_ms, SUPPORT_WALL_MS + 2 * MINUTE_MS);
+}
+
+static void upstream_failure_is_logged_for_downstream_job(void **state)
+{
+    (void)state;
+    struct definition definition = support_definition("backup");
+    definition.retry_times = 1;
+    (void)support_room_job(core, &definition);
+    (void)add_downstream("report", "main/backup", DEFINITION_OUTCOME_OK);
+    support_room_drain(core);
+    add_result("main/backup", 1, 1, LEDGER_FAILED);
+    assert_null(support_room_next(core, EFFECT_STORE)); // a retry is still pending
+    add_result("main/backup", 1, 2, LEDGER_FAILED);
+    const struct effect *line = support_room_next(core, EFFECT_STORE);
+    assert_string_equal(line->is.write.story.job, "main/report");
+    assert_string_equal(reason_text(line->is.write.story.what).text,
+                        "not triggered: the outcome of upstream job backup was failed");
+}
+
+static struct known_key occurrence_after(const struct job *job, size_t newest)
+{
+    const struct definition *definition = jobs_definition(&core->jobs, job);
+    const struct upstream_trigger of = {job->name, &definition->triggers[0], 0};
+    struct ends_view view;
+    struct ends_found found;
+    ends_view_init(&view, &core->causes, job);
+    assert_true(ends_find(&of, &view, newest, &found));
+    ends_view_deinit(&view);
+    return cause_key(&core->causes, job, 0, &found.cause);
+}
+
+static void results_behind_an_occurrence_are_sent_as_proof(void **state)
+{
+    (void)state;
+    struct reason_text text;
+    (void)add_job("backup");
+    const struct job *report = add_downstream("report", "main/backup", DEFINITION_OUTCOME_ANY);
+    add_result("main/backup", 1, 1, LEDGER_OK);
+    add_result("main/backup", 2, 1, LEDGER_FAILED);
+    struct known_key key = occurrence_after(report, 0);
+    support_room_drain(core);
+    assert_true(ends_prove(&core->causes, report, &key));
+    const struct frame *shown = support_room_next_frame(core, FRAME_PROOF);
+    assert_memory_equal(&shown->cause, &key.cause, sizeof key.cause);
+    const struct buffer *record = &core->causes.completions.items[0]->envelope;
+    assert_int_equal(shown->data.size, record->size);
+    assert_memory_equal(shown->data.data, record->data, record->size);
+    text = reason_text(ends_explain(&core->causes, report, &key).packed);
+    assert_string_equal(text.text, "after backup ok, due 2026-09-21T14:14:20.000Z");
+    key.cause.b[0] ^= 1;
+    assert_false(ends_prove(&core->causes, report, &key));
+    text = reason_text(ends_explain(&core->causes, report, &key).packed);
+    assert_string_equal(text.text, "after another job");
+}
+
+static void downstream_replicas_get_the_result(void **state)
+{
+    (void)state;
+    const struct node_id other = support_room_add_peer(core, OTHER, NULL);
+    struct job *backup = add_job("backup");
+    (void)add_downstream("report", "main/backup", DEFINITION_OUTCOME_OK);
+    add_result("main/backup", 1, 1, LEDGER_OK);
+    const struct ends_item *item = core->causes.completions.items[0];
+    const struct hash unrelated = {{1}};
+    ends_offer(&core->causes, &unrelated, buffer_view(&item->envelope));
+    assert_int_equal(support_room_count_sent(core, &other, MESSAGE_STORE), 0);
+    ends_offer(&core->causes, &item->record, buffer_view(&item->envelope));
+    assert_int_equal(support_room_count_sent(core, &other, MESSAGE_STORE), 1);
+    const struct node_id later = support_room_add_peer(core, OTHER + 1, NULL);
+    ends_offer_again(&core->causes, backup); // as a new owner does after a takeover
+    assert_int_equal(support_room_count_sent(core, &other, MESSAGE_STORE), 1);
+    assert_int_equal(support_room_count_sent(core, &later, MESSAGE_STORE), 1);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        SUPPORT_ROOM_TEST(only_results_with_dependents_are_kept_once),
+        SUPPORT_ROOM_TEST(failure_with_pending_retry_is_not_final),
+        SUPPORT_ROOM_TEST(hooks_do_not_trigger_hooks),
+        SUPPORT_ROOM_TEST(latest_result_of_a_job_is_kept_past_a_day),
+        SUPPORT_ROOM_TEST(upstream_failure_is_logged_for_downstream_job),
+        SUPPORT_ROOM_TEST(results_behind_an_occurrence_are_sent_as_proof),
+        SUPPORT_ROOM_TEST(downstream_replicas_get_the_result),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

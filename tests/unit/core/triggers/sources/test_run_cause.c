@@ -1,0 +1,160 @@
+// test_run_cause.c - tests the causes of non-calendar runs: their fleet-wide ids, deduplication and descriptions.
+#include "node/calendar/zone.h"
+#include "node/core/triggers/sources/boot.h"
+#include "node/core/triggers/sources/run_cause.h"
+#include "node/ledger/occurrence.h"
+#include "proto/reason/reason.h"
+#include "tests/unit/support/support_core.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+#define HOUR_MS (3600 * 1000LL)
+
+static struct support_room *const core = &support_room_fixture;
+static const uint8_t this_boot[BOOT_ID_SIZE] = {1}, next_boot[BOOT_ID_SIZE] = {2};
+
+// --- boot triggers ---
+
+static void boot_cause_is_unique_per_boot_and_node(void **state)
+{
+    (void)state;
+    const struct node_id here = {{1}}, there = {{2}};
+    const struct hash cause = boot_cause(this_boot, &here), again = boot_cause(this_boot, &here);
+    const struct hash later = boot_cause(next_boot, &here), elsewhere = boot_cause(this_boot, &there);
+    assert_true(hash_equal(&cause, &again));
+    assert_false(hash_equal(&cause, &later));
+    assert_false(hash_equal(&cause, &elsewhere));
+}
+
+static void boot_due_time_tolerates_clock_jitter(void **state)
+{
+    (void)state;
+    const uint64_t up_ns = 90 * 1000000000ULL;
+    const int64_t due_ms = boot_due_ms(SUPPORT_WALL_MS, up_ns, 5000);
+    assert_int_equal(due_ms, SUPPORT_WALL_MS - 90000 + 5000);
+    assert_int_equal(boot_due_ms(SUPPORT_WALL_MS + 300, up_ns, 5000), due_ms);
+    assert_int_equal(boot_due_ms(SUPPORT_WALL_MS - 300, up_ns, 5000), due_ms);
+    assert_int_equal(boot_due_ms(1000, up_ns, 5000), 5000); // the boot time is clamped to 1970
+}
+
+// --- occurrences ---
+
+static struct job *job_on(enum definition_trigger_kind kind)
+{
+    static struct definition_trigger trigger;
+    static const char *const names[] = {"main/a"};
+    struct definition definition = support_definition("backup");
+    trigger = (struct definition_trigger){.kind = kind,
+                                          .name = kind == DEFINITION_EVENT ? "main/deploy" : NULL,
+                                          .changes = kind == DEFINITION_MEMBER || kind == DEFINITION_FILE,
+                                          .path = kind == DEFINITION_FILE ? "/tmp/x" : NULL,
+                                          .jobs = kind == DEFINITION_AFTER ? names : NULL,
+                                          .job_count = kind == DEFINITION_AFTER};
+    definition.triggers = &trigger;
+    return support_room_job(core, &definition);
+}
+
+static void each_trigger_kind_has_its_own_description(void **state)
+{
+    (void)state;
+    static const struct {
+        enum definition_trigger_kind kind;
+        enum frame_cause cause;
+        const char *prefix;
+    } kinds[] = {{DEFINITION_BOOT, FRAME_BOOT, "boot"},
+                 {DEFINITION_FILE, FRAME_FILE, "a file"},
+                 {DEFINITION_EVENT, FRAME_EVENT, "an event"},
+                 {DEFINITION_MEMBER, FRAME_MEMBER, "a membership change"},
+                 {DEFINITION_AFTER, FRAME_UPSTREAM, "after "}};
+    const struct hash cause = {{1}};
+    for (size_t i = 0; i < COUNT_OF(kinds); i++) {
+        struct reason_text text;
+        support_room_deinit(core);
+        support_room_init(core);
+        struct job *job = job_on(kinds[i].kind);
+        const struct known_key key = cause_key(&core->causes, job, 0, &cause);
+        assert_int_equal(cause_kind(&core->causes, job, 0), kinds[i].cause);
+        text = reason_text(cause_explain(&core->causes, job, &key).packed);
+        assert_memory_equal(text.text, kinds[i].prefix, strlen(kinds[i].prefix));
+    }
+}
+
+static void claim(struct job *job, uint8_t cause, int64_t at_ms)
+{
+    const struct known_key key = cause_key(&core->causes, job, 0, &(struct hash){{cause}});
+    struct ledger_claim made = schedule_claim_of(&core->schedule, job, &key, 1);
+    made.at_ms = at_ms;
+    known_claim(&job->attempts, &made);
+}
+
+static void claimed_causes_are_known_and_counted_per_hour(void **state)
+{
+    (void)state;
+    struct job *job = job_on(DEFINITION_FILE);
+    claim(job, 1, core->self.wall_ms);
+    claim(job, 2, core->self.wall_ms + HOUR_MS);
+    assert_true(cause_is_known(&core->causes, job, 0, &(struct hash){{1}}));
+    assert_false(cause_is_known(&core->causes, job, 0, &(struct hash){{3}}));
+    assert_int_equal(cause_count_recent(&core->causes, job, 0), 2);
+    support_room_advance(core, CAUSE_HOUR_MS);
+    assert_int_equal(cause_count_recent(&core->causes, job, 0), 1);
+    assert_int_equal(cause_count_recent(&core->causes, job, 1), 0);
+    job->spec.schedule_version++; // claims under the previous schedule no longer count
+    assert_int_equal(cause_count_recent(&core->causes, job, 0), 0);
+}
+
+static void unknown_event_cannot_be_described(void **state)
+{
+    (void)state;
+    const struct hash gone = {{1}};
+    struct frame_start start;
+    struct job *job = job_on(DEFINITION_EVENT);
+    struct known_key key = cause_key(&core->causes, job, 0, &gone);
+    assert_false(cause_describe(&core->causes, job, &key, &start));
+    support_room_deinit(core);
+    support_room_init(core);
+    job = job_on(DEFINITION_FILE); // only the runner knows the details of a file change
+    key = cause_key(&core->causes, job, 0, &gone);
+    assert_true(cause_describe(&core->causes, job, &key, &start));
+}
+
+// --- wake-ups and stored state ---
+
+static void earliest_wakeup_sets_the_deadline(void **state)
+{
+    (void)state;
+    assert_true(causes_deadline_ms(&core->causes) == UINT64_MAX);
+    causes_check_at(&core->causes, 500);
+    causes_check_at(&core->causes, 900);
+    assert_int_equal(causes_deadline_ms(&core->causes), 500);
+    causes_check_at(&core->causes, 300);
+    assert_int_equal(causes_deadline_ms(&core->causes), 300);
+}
+
+static void truncated_stored_boot_id_is_ignored(void **state)
+{
+    (void)state;
+    const uint8_t *done = core->causes.check.boot_done;
+    causes_load(&core->causes, bytes_of(this_boot, sizeof this_boot - 1));
+    assert_int_equal(done[0], 0);
+    causes_load(&core->causes, bytes_of(this_boot, sizeof this_boot));
+    assert_memory_equal(done, this_boot, sizeof this_boot);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(boot_cause_is_unique_per_boot_and_node),
+        cmocka_unit_test(boot_due_time_tolerates_clock_jitter),
+        SUPPORT_ROOM_TEST(each_trigger_kind_has_its_own_description),
+        SUPPORT_ROOM_TEST(claimed_causes_are_known_and_counted_per_hour),
+        SUPPORT_ROOM_TEST(unknown_event_cannot_be_described),
+        SUPPORT_ROOM_TEST(earliest_wakeup_sets_the_deadline),
+        SUPPORT_ROOM_TEST(truncated_stored_boot_id_is_ignored),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

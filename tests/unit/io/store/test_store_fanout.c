@@ -1,0 +1,67 @@
+// test_store_fanout.c - a fan-out run and its tasks count as one due time, for query limits and pruning.
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+
+#include <cmocka.h>
+
+#include "proto/record/spread.h"
+#include "tests/unit/support/store/support_store.h"
+
+#define MINUTE_MS 60000LL
+
+static struct support_store *const fixture = &support_store_fixture;
+
+// Writes the results of a manual run of job "p", one per target, a minute apart. A zero target is the fan-out
+// run itself.
+static void put_tasks(uint8_t number, const struct node_id *targets, size_t count)
+{
+    struct ledger_occurrence request = support_due("p", 0);
+    request.cause = (struct hash){.b = {number}};
+    for (size_t i = 0; i < count; i++) {
+        request.target = targets[i];
+        struct ledger_result result = support_result(&request, LEDGER_OK);
+        result.started_ms = result.ended_ms = SUPPORT_WALL_MS + (10 * number + (int64_t)i) * MINUTE_MS;
+        support_store_result(fixture, &result);
+    }
+}
+
+static size_t count_newest(uint32_t limit)
+{
+    struct support_rows rows;
+    const struct effect_query query = {
+        .query = 1, .kind = EFFECT_QUERY_RUNS, .job = "main/p", .limit = limit};
+    support_store_query(fixture, &query, &rows);
+    size_t count = rows.count;
+    support_rows_deinit(&rows);
+    return count;
+}
+
+static void tasks_of_a_run_count_as_one_due_time(void **state)
+{
+    (void)state;
+    const struct node_id rolled[] = {{{0}}, {{1}}, {{2}}, {{3}}},
+                         shards[] = {{{0}},
+                                     parts_target((struct parts_place){1, 2}),
+                                     parts_target((struct parts_place){2, 2})};
+    put_tasks(1, shards, 3);
+    put_tasks(2, rolled, 4);
+    put_tasks(3, shards, 3);
+    assert_int_equal(count_newest(1), 3);
+    assert_int_equal(count_newest(2), 7);
+    support_store_write(fixture,
+                        &(struct effect_write){.kind = EFFECT_WRITE_RETAIN, .job = "main/p", .keep_runs = 2});
+    support_store_settle(fixture);
+    assert_int_equal(count_newest(100), 7);
+    put_tasks(4, rolled + 1, 3); // one run per node, without a fan-out run
+    assert_int_equal(count_newest(2), 2);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(tasks_of_a_run_count_as_one_due_time, support_store_set_up,
+                                        support_store_tear_down),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,115 @@
+#include <fcntl.h>
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include <cmocka.h>
+
+#include "node/os/process_log.h"
+
+static void expect(enum effect_level level, bool for_journal, const char *text, const char *expected)
+{
+    char line[NOTICE_SIZE_MAX];
+    size_t size = notice_format(level, for_journal, text, line);
+    assert_int_equal(size, strlen(expected));
+    assert_memory_equal(line, expected, size);
+}
+
+static void level_prefix_depends_on_journal(void **state)
+{
+    (void)state;
+    expect(EFFECT_ERROR, true, "disk full", "<3>disk full\n");
+    expect(EFFECT_ERROR, false, "disk full", "error: disk full\n");
+    expect(EFFECT_WARNING, false, "clock off", "warning: clock off\n");
+    expect(EFFECT_INFO, false, "listening", "listening\n");
+}
+
+static void control_characters_are_escaped(void **state)
+{
+    (void)state;
+    expect(EFFECT_INFO, false, "a\nb\r\x1b[31m", "a\\x0ab\\x0d\\x1b[31m\n");
+    expect(EFFECT_INFO, false, "\x7f", "\\x7f\n");
+    expect(EFFECT_INFO, false, "\xc2\x9b", "\\xc2\\x9b\n"); // the single-character CSI (U+009B)
+}
+
+static void utf8_is_kept_and_invalid_bytes_are_escaped(void **state)
+{
+    (void)state;
+    expect(EFFECT_INFO, false, "M\xc3\xbcller \xe2\x82\xac", "M\xc3\xbcller \xe2\x82\xac\n");
+    expect(EFFECT_INFO, false, "\xc3", "\\xc3\n");
+    expect(EFFECT_INFO, false, "\xff\xfe", "\\xff\\xfe\n");
+}
+
+static void a_long_text_is_cut_to_one_line(void **state)
+{
+    (void)state;
+    char text[3 * NOTICE_SIZE_MAX], line[NOTICE_SIZE_MAX];
+    memset(text, '\n', sizeof text - 1);
+    text[sizeof text - 1] = '\0';
+    size_t size = notice_format(EFFECT_ERROR, false, text, line);
+    assert_true(size <= NOTICE_SIZE_MAX);
+    assert_ptr_equal(memchr(line, '\n', size), line + size - 1);
+}
+
+// State for redirecting standard error to an unread pipe and restoring it.
+struct stalled {
+    int before, reader, writer;
+};
+
+static struct stalled stall(void)
+{
+    int ends[2];
+    assert_int_equal(pipe2(ends, O_CLOEXEC), 0);
+    struct stalled stalled = {.before = dup(STDERR_FILENO), .reader = ends[0], .writer = ends[1]};
+    fcntl(stalled.reader, F_SETFL, O_NONBLOCK);
+    dup2(stalled.writer, STDERR_FILENO);
+    notice_prepare();
+    return stalled;
+}
+
+static void restore(const struct stalled *stalled)
+{
+    dup2(stalled->before, STDERR_FILENO);
+    close(stalled->before);
+    close(stalled->reader);
+    close(stalled->writer);
+}
+
+static void logging_never_blocks(void **state)
+{
+    char text[4096] = "";
+    const struct stalled stalled = stall();
+    const int count = 4096; // more lines than fit in a default pipe buffer
+    (void)state;
+    for (int i = 0; i < count; i++)
+        notice_log(EFFECT_INFO, "%0100d", i);
+    bool is_shared = fcntl(stalled.writer, F_GETFL) & O_NONBLOCK;
+    size_t received = 0;
+    for (ssize_t size; (size = read(stalled.reader, text, 101)) > 0;)
+        received += size == 101;
+    notice_log(EFFECT_INFO, "again");
+    ssize_t size = read(stalled.reader, text, sizeof text - 1);
+    restore(&stalled);
+    assert_false(is_shared); // other users of the pipe stay in blocking mode
+    assert_in_range(received, 1, count - 1);
+    text[size > 0 ? size : 0] = '\0';
+    char expected[200];
+    snprintf(expected, sizeof expected,
+             "again\nwarning: %zu earlier log lines were dropped because the log was not being read\n",
+             (size_t)count - received);
+    assert_string_equal(text, expected);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(level_prefix_depends_on_journal),
+        cmocka_unit_test(control_characters_are_escaped),
+        cmocka_unit_test(utf8_is_kept_and_invalid_bytes_are_escaped),
+        cmocka_unit_test(a_long_text_is_cut_to_one_line),
+        cmocka_unit_test(logging_never_blocks),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

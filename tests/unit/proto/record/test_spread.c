@@ -1,0 +1,58 @@
+// test_spread.c - tests the encoding of task numbers as node ids, and validation of fan-out options.
+#include "proto/record/spread.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+static void task_numbers_round_trip_and_sort_in_order(void **state)
+{
+    (void)state;
+    struct node_id before = {{0}};
+    for (uint16_t number = 1; number <= PARTS_COUNT_MAX; number++) {
+        const struct node_id target = parts_target((struct parts_place){number, PARTS_COUNT_MAX});
+        assert_int_equal(parts_place_of(&target).number, number);
+        assert_int_equal(parts_place_of(&target).count, PARTS_COUNT_MAX);
+        assert_true(memcmp(&before, &target, sizeof target) < 0);
+        before = target;
+    }
+}
+
+static void invalid_target_has_no_task_number(void **state)
+{
+    (void)state;
+    struct node_id targets[] = {
+        parts_target((struct parts_place){3, 2}), parts_target((struct parts_place){1, PARTS_COUNT_MAX + 1}),
+        parts_target((struct parts_place){0, 2}), parts_target((struct parts_place){1, 2})};
+    targets[3].b[0] = 1;
+    assert_true(node_id_is_zero(&targets[2]));
+    for (size_t i = 0; i < COUNT_OF(targets); i++)
+        assert_int_equal(parts_place_of(&targets[i]).number, 0);
+}
+
+static void each_kind_has_its_own_options(void **state)
+{
+    (void)state;
+    assert_true(parts_are_valid(&(struct parts){0}));
+    assert_true(parts_are_valid(&(struct parts){.kind = PARTS_NODES, .count = 2}));
+    assert_true(parts_are_valid(&(struct parts){.kind = PARTS_ROLLING, .batch_percent = 10}));
+    assert_false(parts_are_valid(&(struct parts){.count = 2}));
+    assert_false(parts_are_valid(&(struct parts){.kind = PARTS_SHARDS, .count = 1}));
+    assert_false(parts_are_valid(&(struct parts){.kind = PARTS_SHARDS, .count = 2, .wait_ms = 1}));
+    assert_false(parts_are_valid(&(struct parts){.kind = PARTS_ROLLING, .count = 2}));
+    assert_false(
+        parts_are_valid(&(struct parts){.kind = PARTS_ROLLING, .batch_count = 1, .batch_percent = 10}));
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(task_numbers_round_trip_and_sort_in_order),
+        cmocka_unit_test(invalid_target_has_no_task_number),
+        cmocka_unit_test(each_kind_has_its_own_options),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

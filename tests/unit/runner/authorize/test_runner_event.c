@@ -1,0 +1,348 @@
+// test_runner_event.c - simulates a compromised network process that invents trigger events. The runner
+// must deny the start unless it can verify the event itself.
+#include <setjmp.h>
+#include <signal.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+#include "crdt/hlc_stamp.h"
+#include "node/core/triggers/sources/boot.h"
+#include "node/core/triggers/sources/member_change.h"
+#include "node/core/alerts/alert_policy.h"
+#include "node/os/clock.h"
+#include "tests/unit/support/runner/support_attack.h"
+
+// --- boot triggers ---
+
+static void read_boot(uint8_t out[BOOT_ID_SIZE])
+{
+    char text[64] = "", digits[2 * BOOT_ID_SIZE + 1] = "";
+    FILE *file = fopen("/proc/sys/kernel/random/boot_id", "r");
+    assert_non_null(file);
+    assert_non_null(fgets(text, sizeof text, file));
+    fclose(file);
+    size_t count = 0;
+    for (const char *at = text; *at && *at != '\n' && count < 2 * BOOT_ID_SIZE; at++)
+        if (*at != '-')
+            digits[count++] = *at;
+    assert_true(hex_decode(digits, out, BOOT_ID_SIZE));
+}
+
+static struct hash this_boot(const struct node_id *node)
+{
+    uint8_t boot[BOOT_ID_SIZE];
+    read_boot(boot);
+    return boot_cause(boot, node);
+}
+
+static struct frame_start define_boot(struct support_runner *runner, const char *name, uint64_t delay_ms)
+{
+    const struct definition_trigger trigger = {.kind = DEFINITION_BOOT, .delay_ms = delay_ms};
+    struct definition definition = support_runner_definition(runner, name, "echo $KATYDID_CAUSE");
+    definition.triggers = &trigger;
+    definition.spread = DEFINITION_SPREAD_ALL;
+    struct frame_start start = support_attack_define(runner, &definition);
+    start.due_ms = 0;
+    start.targeted = true;
+    start.cause = FRAME_BOOT;
+    start.cause_record = this_boot(&runner->self);
+    return start;
+}
+
+static void boot_id_of_another_boot_or_node_is_denied(void **state)
+{
+    struct support_runner *runner = *state;
+    struct frame_start start = define_boot(runner, "hello", 0), other = start;
+    uint8_t boot[BOOT_ID_SIZE] = {1, 2, 3};
+    other.cause_record = boot_cause(boot, &runner->self);
+    support_attack_denied(runner, &other, 4, "not for this boot");
+    struct node_id stranger = runner->self;
+    stranger.b[0] ^= 1;
+    other.cause_record = this_boot(&stranger);
+    support_attack_denied(runner, &other, 4, "not for this boot");
+    other.cause_record = (struct hash){{0}};
+    support_attack_denied(runner, &other, 4, "names no trigger event");
+    other = start;
+    other.due_ms = support_runner_due();
+    support_attack_denied(runner, &other, 4, "cannot have a due time");
+    support_attack_started(runner, &start);
+}
+
+static void boot_job_starts_once_per_boot(void **state)
+{
+    struct support_runner *runner = *state;
+    struct frame_start start = define_boot(runner, "hello", 0);
+    support_attack_started(runner, &start);
+    support_attack_denied(runner, &start, 5, "has already started");
+    support_runner_stop(runner, SIGKILL); // restart the agent without rebooting the machine
+    support_runner_start(runner);
+    start = define_boot(runner, "hello", 0);
+    support_attack_denied(runner, &start, 5, "has already started");
+}
+
+static void boot_job_is_denied_before_its_delay(void **state)
+{
+    struct support_runner *runner = *state;
+    struct frame_start start = define_boot(runner, "later", clock_boottime_ns() / 1000000 + 600000);
+    support_attack_denied(runner, &start, 4, "after boot");
+}
+
+static void boot_job_is_denied_after_not_after_or_in_a_blackout(void **state)
+{
+    struct support_runner *runner = *state;
+    const struct definition_trigger trigger = {.kind = DEFINITION_BOOT};
+    const struct definition_blackout now = {.from_ms = clock_wall_ms() - 60000, .length_ms = 3600000};
+    struct definition definition = support_runner_definition(runner, "bounded", "true");
+    struct frame_start start = define_boot(runner, "hello", 0);
+    definition.triggers = &trigger;
+    definition.spread = DEFINITION_SPREAD_ALL;
+    definition.not_after_ms = clock_wall_ms() - 1000;
+    start.definition = support_attack_define(runner, &definition).definition;
+    support_attack_denied(runner, &start, 4, "not_after time");
+    strcpy(definition.name, "dark");
+    definition.not_after_ms = 0;
+    definition.blackouts = &now;
+    definition.blackout_count = 1;
+    start.definition = support_attack_define(runner, &definition).definition;
+    support_attack_denied(runner, &start, 4, "blackout");
+    strcpy(definition.name, "light");
+    definition.blackout_count = 0;
+    start.definition = support_attack_define(runner, &definition).definition;
+    support_attack_started(runner, &start);
+}
+
+// --- custom events ---
+
+static struct frame_start define_event(struct support_runner *runner,
+                                       const struct definition_trigger *trigger)
+{
+    struct definition definition =
+        support_runner_definition(runner, "deploy", "echo $KATYDID_EVENT $KATYDID_EVENT_DATA");
+    definition.triggers = trigger;
+    struct frame_start start = support_attack_define(runner, &definition);
+    start.due_ms = 0;
+    start.cause = FRAME_EVENT;
+    return start;
+}
+
+static struct event_record deploy_event(const char *name)
+{
+    struct event_record event = {.namespace_name = "main",
+                                 .stamp = support_attack_stamp(),
+                                 .expires_ms = clock_wall_ms() + 3600000,
+                                 .data = bytes_of_text("v42"),
+                                 .authority_number = 2};
+    snprintf(event.name, sizeof event.name, "%s", name);
+    clock_entropy(event.random, sizeof event.random);
+    return event;
+}
+
+// Signs the event, sends it to the runner and returns its id. runner->got tells whether the runner accepted
+// it.
+static struct hash send_event(struct support_runner *runner, const struct envelope_signer *signer,
+                              const struct event_record *event)
+{
+    struct buffer body = {0}, envelope = {0};
+    event_record_encode(event, &body);
+    struct record_id id = envelope_sign(signer, ENVELOPE_EVENT, buffer_view(&body), &envelope);
+    (void)support_runner_feed(runner, buffer_view(&envelope));
+    buffer_deinit(&body);
+    buffer_deinit(&envelope);
+    return id.hash;
+}
+
+static const struct definition_trigger LISTENS = {.kind = DEFINITION_EVENT, .name = "main/deploy*"};
+
+static void verified_event_starts_its_job_once(void **state)
+{
+    struct support_runner *runner = *state;
+    struct frame_start start = define_event(runner, &LISTENS);
+    struct event_record event = deploy_event("deploy-web");
+    start.cause_record = send_event(runner, &runner->alice, &event);
+    struct run_id run = support_runner_run(runner, &start);
+    struct buffer output = support_runner_output(runner);
+    assert_true(bytes_equal(buffer_view(&output), bytes_of_text("main/deploy-web v42\n")));
+    support_runner_wait(runner, 1u << FRAME_ENDED);
+    support_runner_acknowledge(runner, &run);
+    buffer_deinit(&output);
+    support_attack_denied(runner, &start, 5, "has already started");
+}
+
+static void unknown_event_is_requested_and_starts_nothing(void **state)
+{
+    struct support_runner *runner = *state;
+    struct frame_start start = define_event(runner, &LISTENS);
+    start.cause_record.b[0] = 1;
+    assert_int_equal(support_runner_try(runner, &start)->kind, FRAME_NEED);
+    assert_memory_equal(&runner->got.frame.record, &start.cause_record, sizeof start.cause_record);
+    assert_false(support_runner_saw(runner, 1u << FRAME_STARTED));
+}
+
+static void event_with_wrong_name_or_time_is_denied(void **state)
+{
+    struct support_runner *runner = *state;
+    struct frame_start start = define_event(runner, &LISTENS);
+    struct event_record event = deploy_event("undeploy");
+    start.cause_record = send_event(runner, &runner->alice, &event);
+    support_attack_denied(runner, &start, 4, "does not listen to main/undeploy");
+    event = deploy_event("deploy");
+    event.stamp = stamp_of_wall_ms(clock_wall_ms() - 1800000);
+    event.expires_ms = clock_wall_ms() - 600000;
+    start.cause_record = send_event(runner, &runner->alice, &event);
+    support_attack_denied(runner, &start, 4, "has expired");
+    event = deploy_event("deploy");
+    event.expires_ms = clock_wall_ms() + 48 * 3600000LL;
+    start.cause_record = send_event(runner, &runner->alice, &event);
+    support_attack_denied(runner, &start, 4, "more than a day");
+    event = deploy_event("deploy");
+    event.stamp = stamp_of_wall_ms(clock_wall_ms() + 600000);
+    start.cause_record = send_event(runner, &runner->alice, &event);
+    support_attack_denied(runner, &start, 4, "in the future");
+    event = deploy_event("deploy");
+    event.stamp = stamp_of_wall_ms(clock_wall_ms() - 7200000);
+    start.cause_record = send_event(runner, &runner->alice, &event);
+    support_attack_denied(runner, &start, 4, "before this schedule began");
+}
+
+static void event_from_unauthorized_signer_is_denied(void **state)
+{
+    struct support_runner *runner = *state;
+    static const char *const any[] = {"*"}, *const www[] = {"www"};
+    const struct scope scope = {.namespaces = www,
+                                .namespace_count = 1,
+                                .actions = any,
+                                .action_count = 1,
+                                .users = any,
+                                .user_count = 1};
+    struct frame_start start = define_event(runner, &LISTENS);
+    struct event_record event = deploy_event("deploy");
+    start.cause_record = send_event(runner, &runner->node, &event);
+    support_attack_denied(runner, &start, 4, "operators only");
+    assert_true(support_attack_entry(runner, support_operator(SUPPORT_CAROL, &scope)));
+    struct envelope_signer carol = support_signer(&runner->trust.fleet, SUPPORT_CAROL);
+    event.authority_number = 3;
+    start.cause_record = send_event(runner, &carol, &event);
+    support_attack_denied(runner, &start, 4, "event: ");
+    struct envelope_signer stranger = support_signer(&runner->trust.fleet, 77);
+    start.cause_record = send_event(runner, &stranger, &event);
+    assert_false(runner->got.frame.ok);
+    assert_int_equal(support_runner_try(runner, &start)->kind, FRAME_NEED);
+}
+
+static void node_event_must_match_the_trigger_source(void **state)
+{
+    struct support_runner *runner = *state;
+    static const struct label storage[] = {{"role", "storage"}}, web[] = {{"role", "web"}};
+    struct definition_trigger trigger = LISTENS;
+    trigger.from = DEFINITION_FROM_NODES;
+    trigger.where = (struct labels){web, 1};
+    struct frame_start start = define_event(runner, &trigger);
+    struct event_record event = deploy_event("deploy");
+    event.authority_number = 0;
+    start.cause_record = send_event(runner, &runner->node, &event);
+    support_attack_denied(runner, &start, 4, "does not listen to events from");
+    struct definition definition = support_runner_definition(runner, "backup", "true");
+    trigger.where = (struct labels){storage, 1};
+    definition.triggers = &trigger;
+    start = support_attack_define(runner, &definition);
+    start.due_ms = 0;
+    start.cause = FRAME_EVENT;
+    event = deploy_event("deploy");
+    start.cause_record = send_event(runner, &runner->alice, &event);
+    support_attack_denied(runner, &start, 4, "nodes only");
+    event.authority_number = 0;
+    start.cause_record = send_event(runner, &runner->node, &event);
+    support_attack_started(runner, &start);
+}
+
+static void event_starts_are_rate_limited_per_hour(void **state)
+{
+    struct support_runner *runner = *state;
+    struct frame_start start = define_event(runner, &LISTENS);
+    for (int i = 0; i < 91; i++) {
+        struct event_record event = deploy_event("deploy");
+        start.cause_record = send_event(runner, &runner->alice, &event);
+        support_attack_started(runner, &start);
+    }
+    struct event_record event = deploy_event("deploy");
+    start.cause_record = send_event(runner, &runner->alice, &event);
+    support_attack_denied(runner, &start, 5, "within an hour");
+}
+
+static void the_shards_of_an_event_count_as_one_start(void **state)
+{
+    struct support_runner *runner = *state;
+    struct definition definition = support_runner_definition(runner, "sharded", "true");
+    definition.triggers = &LISTENS;
+    definition.parts = (struct parts){.kind = PARTS_SHARDS, .count = 100};
+    struct frame_start start = support_attack_define(runner, &definition);
+    struct event_record event = deploy_event("deploy");
+    start.due_ms = 0;
+    start.cause = FRAME_EVENT;
+    start.cause_record = send_event(runner, &runner->alice, &event);
+    for (start.part = (struct parts_place){1, 100}; start.part.number <= 100; start.part.number++)
+        support_attack_started(runner, &start);
+}
+
+// --- membership events ---
+
+static void unmatched_or_forged_membership_event_is_denied(void **state)
+{
+    struct support_runner *runner = *state;
+    struct definition_trigger trigger = {.kind = DEFINITION_MEMBER, .changes = DEFINITION_MEMBER_DEAD};
+    struct frame_start start = define_event(runner, &trigger);
+    start.cause = FRAME_MEMBER;
+    start.member = (struct frame_member){DEFINITION_MEMBER_JOIN, runner->self, 3, 0};
+    start.cause_record = member_change_cause(&start.member);
+    support_attack_denied(runner, &start, 4, "this kind of membership event");
+    start.member.change = DEFINITION_MEMBER_DEAD;
+    support_attack_denied(runner, &start, 4, "does not match its id");
+    start.member.node.b[0] ^= 1;
+    start.cause_record = member_change_cause(&start.member);
+    support_attack_denied(runner, &start, 4, "identity is not verified");
+    start.member.node = runner->self;
+    start.cause_record = member_change_cause(&start.member);
+    support_attack_started(runner, &start);
+    support_attack_denied(runner, &start, 5, "has already started");
+}
+
+// --- alerts ---
+
+static void invalid_or_repeated_alert_is_denied(void **state)
+{
+    struct support_runner *runner = *state;
+    struct definition_trigger trigger = {.kind = DEFINITION_NEWS, .changes = DEFINITION_OF_ALL};
+    struct frame_start start = define_event(runner, &trigger);
+    start.cause_record = (struct hash){{1}};
+    support_attack_denied(runner, &start, 4, "not an alert");
+    start.cause_record = news_encode(&(struct news){.kind = NEWS_FAILING, .at_ms = 1});
+    support_attack_started(runner, &start);
+    support_attack_denied(runner, &start, 5, "has already started");
+}
+
+int main(int argc, char **argv)
+{
+    if (support_runner_relay(argc, argv))
+        return 0;
+#define TEST(name) cmocka_unit_test_setup_teardown(name, support_runner_set_up, support_runner_tear_down)
+    const struct CMUnitTest tests[] = {
+        TEST(boot_id_of_another_boot_or_node_is_denied),
+        TEST(boot_job_is_denied_after_not_after_or_in_a_blackout),
+        TEST(boot_job_starts_once_per_boot),
+        TEST(boot_job_is_denied_before_its_delay),
+        TEST(verified_event_starts_its_job_once),
+        TEST(unknown_event_is_requested_and_starts_nothing),
+        TEST(event_with_wrong_name_or_time_is_denied),
+        TEST(event_from_unauthorized_signer_is_denied),
+        TEST(node_event_must_match_the_trigger_source),
+        TEST(event_starts_are_rate_limited_per_hour),
+        TEST(the_shards_of_an_event_count_as_one_start),
+        TEST(unmatched_or_forged_membership_event_is_denied),
+        TEST(invalid_or_repeated_alert_is_denied),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,228 @@
+// test_runner_upstream.c - simulates a compromised network process that invents upstream results. The runner
+// must deny a dependent job unless it received the result, a fleet node signed it, and it matches the cause
+// of the start.
+#include <setjmp.h>
+#include <signal.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+#include "node/core/triggers/sources/upstream_match.h"
+#include "node/ledger/occurrence.h"
+#include "node/os/clock.h"
+#include "node/runner/authorize/rate_limit.h"
+#include "tests/unit/support/runner/support_attack.h"
+
+#define BIT(kind) (1u << (kind))
+
+static const char *const UP[] = {"main/up"}, *const BOTH[] = {"main/up", "main/other"};
+
+static struct frame_start define(struct support_runner *runner, const char *const *jobs, size_t count)
+{
+    const struct definition_trigger trigger = {
+        .kind = DEFINITION_AFTER, .jobs = jobs, .job_count = count, .all = count > 1};
+    struct definition definition =
+        support_runner_definition(runner, "down", "echo $KATYDID_CAUSE $KATYDID_UPSTREAM_JOB");
+    definition.triggers = &trigger;
+    struct frame_start start = support_attack_define(runner, &definition);
+    start.due_ms = 0;
+    start.cause = FRAME_UPSTREAM;
+    return start;
+}
+
+static struct ledger_result result_of(const char *job, int64_t due_ms, enum ledger_status status)
+{
+    struct ledger_result result = {.occurrence = {.life = 1, .schedule_version = 1, .due_ms = due_ms},
+                                   .run = {{7}},
+                                   .attempt = 1,
+                                   .status = status,
+                                   .reason = "",
+                                   .started_ms = due_ms,
+                                   .ended_ms = due_ms + 10,
+                                   .exit_code = status == LEDGER_OK ? 0 : 1,
+                                   .count = 1,
+                                   .generation = 1};
+    snprintf(result.occurrence.job, sizeof result.occurrence.job, "%s", job);
+    return result;
+}
+
+static struct hash occurrence_of(const struct ledger_result *result)
+{
+    const struct ledger_occurrence *of = &result->occurrence;
+    return occurrence_id_of(of).hash;
+}
+
+// Signs `result` with `signer` and sends it to the runner as proof for `cause`. Returns true if the runner
+// accepts it.
+static bool send_proof(struct support_runner *runner, const struct envelope_signer *signer,
+                       const struct ledger_result *result, const struct hash *cause, uint8_t place)
+{
+    struct buffer body = {0}, envelope = {0};
+    ledger_results_encode(result, 1, &body);
+    envelope_sign(signer, ENVELOPE_RESULT, buffer_view(&body), &envelope);
+    const struct frame frame = {
+        .kind = FRAME_PROOF, .cause = *cause, .upstream_index = place, .data = buffer_view(&envelope)};
+    support_runner_send(runner, &frame);
+    const struct frame *answer = support_runner_wait(runner, BIT(FRAME_RECORD_ACK));
+    buffer_deinit(&body);
+    buffer_deinit(&envelope);
+    return answer->ok;
+}
+
+static void assert_needed(struct support_runner *runner, const struct frame_start *start)
+{
+    const struct frame *frame = support_runner_try(runner, start);
+    assert_int_equal(frame->kind, FRAME_NEED);
+    assert_true(hash_equal(&frame->record, &start->cause_record));
+}
+
+static void start_without_upstream_result_is_refused(void **state)
+{
+    struct support_runner *runner = *state;
+    struct frame_start start = define(runner, UP, 1);
+    start.cause_record.b[0] = 1;
+    assert_needed(runner, &start);
+    start.cause_record = (struct hash){{0}};
+    support_attack_denied(runner, &start, 4, "names no trigger event");
+}
+
+static void result_of_wrong_job_or_outcome_is_denied(void **state)
+{
+    struct support_runner *runner = *state;
+    struct frame_start start = define(runner, UP, 1);
+    struct ledger_result result = result_of("main/stranger", support_runner_due(), LEDGER_OK);
+    start.cause_record = occurrence_of(&result);
+    assert_true(send_proof(runner, &runner->node, &result, &start.cause_record, 0));
+    support_attack_denied(runner, &start, 4, "do not satisfy");
+    result = result_of("main/up", support_runner_due(), LEDGER_FAILED);
+    start.cause_record = occurrence_of(&result);
+    assert_true(send_proof(runner, &runner->node, &result, &start.cause_record, 0));
+    support_attack_denied(runner, &start, 4, "do not satisfy");
+    result = result_of("main/down", support_runner_due(), LEDGER_OK); // the downstream job's own result
+    start.cause_record = occurrence_of(&result);
+    assert_true(send_proof(runner, &runner->node, &result, &start.cause_record, 0));
+    support_attack_denied(runner, &start, 4, "do not satisfy");
+}
+
+static void cause_not_matching_the_result_is_denied(void **state)
+{
+    struct support_runner *runner = *state;
+    struct frame_start start = define(runner, UP, 1);
+    const struct ledger_result result = result_of("main/up", support_runner_due(), LEDGER_OK);
+    start.cause_record = occurrence_of(&result);
+    start.cause_record.b[5] ^= 1;
+    assert_true(send_proof(runner, &runner->node, &result, &start.cause_record, 0));
+    support_attack_denied(runner, &start, 4, "another occurrence");
+}
+
+static void result_of_a_single_shard_is_rejected(void **state)
+{
+    struct support_runner *runner = *state;
+    struct frame_start start = define(runner, UP, 1);
+    struct ledger_result result = result_of("main/up", support_runner_due(), LEDGER_OK);
+    result.occurrence.target = parts_target((struct parts_place){2, 8});
+    start.cause_record = occurrence_of(&result);
+    assert_false(send_proof(runner, &runner->node, &result, &start.cause_record, 0));
+    assert_needed(runner, &start);
+}
+
+static void result_not_signed_by_a_node_is_rejected(void **state)
+{
+    struct support_runner *runner = *state;
+    struct frame_start start = define(runner, UP, 1);
+    const struct ledger_result result = result_of("main/up", support_runner_due(), LEDGER_OK);
+    start.cause_record = occurrence_of(&result);
+    struct envelope_signer stranger = support_signer(&runner->trust.fleet, 99);
+    assert_false(send_proof(runner, &stranger, &result, &start.cause_record, 0));
+    // An operator key cannot sign results
+    assert_false(send_proof(runner, &runner->alice, &result, &start.cause_record, 0));
+    assert_needed(runner, &start);
+}
+
+static void result_older_than_the_schedule_is_denied(void **state)
+{
+    struct support_runner *runner = *state;
+    struct frame_start start = define(runner, UP, 1);
+    struct ledger_result result = result_of("main/up", support_runner_due() - 2 * 3600 * 1000, LEDGER_OK);
+    start.cause_record = occurrence_of(&result);
+    assert_true(send_proof(runner, &runner->node, &result, &start.cause_record, 0));
+    support_attack_denied(runner, &start, 4, "before this schedule began");
+}
+
+static void same_result_starts_the_job_once(void **state)
+{
+    struct support_runner *runner = *state;
+    struct frame_start start = define(runner, UP, 1);
+    struct ledger_result result = result_of("main/up", support_runner_due(), LEDGER_OK);
+    start.cause_record = occurrence_of(&result);
+    assert_true(send_proof(runner, &runner->node, &result, &start.cause_record, 0));
+    support_attack_started(runner, &start);
+    support_attack_denied(runner, &start, 5, "has already started");
+    result.ended_ms += 1; // a re-signed result is still the same occurrence
+    assert_true(send_proof(runner, &runner->node, &result, &start.cause_record, 0));
+    support_attack_denied(runner, &start, 5, "has already started");
+}
+
+static void fan_in_needs_all_upstream_results(void **state)
+{
+    struct support_runner *runner = *state;
+    struct frame_start start = define(runner, BOTH, 2);
+    int64_t due_ms = support_runner_due();
+    const struct ledger_result up = result_of("main/up", due_ms, LEDGER_OK),
+                               other = result_of("main/other", due_ms, LEDGER_OK),
+                               later = result_of("main/other", due_ms + 1, LEDGER_OK);
+    const struct definition_trigger trigger = {
+        .kind = DEFINITION_AFTER, .jobs = BOTH, .job_count = 2, .all = true};
+    const struct upstream_trigger of = {"main/down", &trigger, 0};
+    const struct upstream_result ends[] = {{.job = "main/up", .due_ms = due_ms, .status = LEDGER_OK},
+                                           {.job = "main/other", .due_ms = due_ms, .status = LEDGER_OK}};
+    assert_true(upstream_cause(&of, ends, 2, &start.cause_record));
+    assert_true(send_proof(runner, &runner->node, &up, &start.cause_record, 0));
+    assert_needed(runner, &start);
+    assert_true(send_proof(runner, &runner->node, &later, &start.cause_record, 1));
+    support_attack_denied(runner, &start, 4, "do not satisfy");
+    assert_true(send_proof(runner, &runner->node, &other, &start.cause_record, 1));
+    support_attack_started(runner, &start);
+}
+
+// The network process holds the node's key and can forge results, so the rate limit is what bounds the
+// damage.
+static void dependent_starts_are_rate_limited_per_hour(void **state)
+{
+    struct support_runner *runner = *state;
+    struct frame_start start = define(runner, UP, 1);
+    for (int i = 0; i <= PACE_AFTER_PER_HOUR; i++) {
+        const struct ledger_result result = result_of("main/up", support_runner_due() - i, LEDGER_OK);
+        start.cause_record = occurrence_of(&result);
+        assert_true(send_proof(runner, &runner->node, &result, &start.cause_record, 0));
+        if (i == PACE_AFTER_PER_HOUR) {
+            support_attack_denied(runner, &start, 4, "within an hour");
+            break;
+        }
+        struct run_id run = support_runner_run(runner, &start);
+        support_runner_wait(runner, BIT(FRAME_ENDED));
+        support_runner_acknowledge(runner, &run);
+    }
+}
+
+int main(int argc, char **argv)
+{
+    if (support_runner_relay(argc, argv))
+        return 0;
+#define TEST(name) cmocka_unit_test_setup_teardown(name, support_runner_set_up, support_runner_tear_down)
+    const struct CMUnitTest tests[] = {
+        TEST(start_without_upstream_result_is_refused),
+        TEST(result_of_wrong_job_or_outcome_is_denied),
+        TEST(cause_not_matching_the_result_is_denied),
+        TEST(result_of_a_single_shard_is_rejected),
+        TEST(result_not_signed_by_a_node_is_rejected),
+        TEST(result_older_than_the_schedule_is_denied),
+        TEST(same_result_starts_the_job_once),
+        TEST(fan_in_needs_all_upstream_results),
+        TEST(dependent_starts_are_rate_limited_per_hour),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
